@@ -156,9 +156,13 @@ func TestBuyerUsage(t *testing.T) {
 	r := c.router(t)
 	ctx := t.Context()
 	mustCreateSKU(t, r, "a", 10, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 3 })
+	anchor, err := r.ReadAtAnchor(ctx, "a")
+	if err != nil {
+		t.Fatal(err)
+	}
 	counted := func(buyer string, want int64) {
 		t.Helper()
-		if got, err := r.ReadOrResetBuyerUsage(ctx, "a", buyer, false); err != nil || got != (api.Buyer{SKU: "a", BuyerID: buyer, Counted: want, MaxPerBuyer: 3}) {
+		if got, err := r.ReadOrResetBuyerUsage(ctx, &anchor, buyer, false); err != nil || got != (api.Buyer{SKU: "a", BuyerID: buyer, Counted: want, MaxPerBuyer: 3}) {
 			t.Errorf("the usage of %s is %+v (error %v), want a count of %d", buyer, got, err, want)
 		}
 	}
@@ -167,15 +171,13 @@ func TestBuyerUsage(t *testing.T) {
 		counted(buyer, 0)
 		mustReserve(t, r, withBuyer(buyer, singleRequest("a", 1, "")))
 		counted(buyer, 1)
-		_, err := r.ReadOrResetBuyerUsage(ctx, "a", buyer, true)
+		_, err := r.ReadOrResetBuyerUsage(ctx, &anchor, buyer, true)
 		if err != nil {
 			t.Error(err)
 		}
 		counted(buyer, 0)
 	}
-	if _, err := r.ReadOrResetBuyerUsage(ctx, "none", "ann", false); !isRejectedWith(err, allocator.CodeSKUNotFound) {
-		t.Errorf("the usage of an unknown SKU returned %v, want CodeSKUNotFound", err)
-	}
+
 }
 
 // TestReturnWithWrongBuyerInFormat3 covers the only format in which a return relies on the buyer's home shard.

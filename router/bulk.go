@@ -92,7 +92,7 @@ func (r *skuOps) UndoMovement(
 
 // CountUndoFor returns what reverts the count that had the given idempotency key and was applied to the state before.
 func (r *skuOps) CountUndoFor(sku, key string, before allocator.CountState) allocator.CountUndo {
-	return allocator.CountUndo{IfChain: before.ChainAfter(r.hasher.commandKey(domainCount, sku, key)), Restore: before}
+	return allocator.CountUndo{IfChain: r.CountChainAfter(sku, key, before), Restore: before}
 }
 
 // UndoCount reverts an inventory count, and waits until all shards know about a resulting shortfall. It is idempotent.

@@ -173,6 +173,11 @@ func (r *skuOps) proposeCount(ctx context.Context, item *CountItem, shippingUnkn
 	return CountOutcome{CountedSKU: counted, Replayed: res.Replayed, Err: err, internalPolicyVersion: res.PolicyVersion}
 }
 
+// CountChainAfter returns the chain of a SKU's counts after the count with the given idempotency key.
+func (r *skuOps) CountChainAfter(sku, key string, before allocator.CountState) uint64 {
+	return before.ChainAfter(r.hasher.commandKey(domainCount, sku, key))
+}
+
 // unknownShippingError returns the error for a count of a SKU that has sales but no reported shipment. Reporting
 // shipments would not help an untracked SKU, so that SKU gets the same rejection as without sales.
 func (r *skuOps) unknownShippingError(ctx context.Context, sku string) error {
@@ -221,7 +226,7 @@ func (r *skuOps) RecordCount(ctx context.Context, item CountItem) (SKUChangeResu
 		return SKUChangeResult{}, err
 	}
 	c := &all[0]
-	res := SKUChangeResult{SKUVersion: api.SKUVersion{SKU: sku, Version: c.Version}, Replayed: c.Replayed}
+	res := SKUChangeResult{SKUVersion: api.SKUVersion{SKU: sku, Version: c.Version}, Replayed: c.Replayed, OnHand: c.OnHand}
 	if c.Err == nil && c.Short > 0 {
 		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(sku), c.internalPolicyVersion)
 	}

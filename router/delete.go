@@ -11,18 +11,21 @@ import (
 )
 
 // DeleteSKU deletes a SKU. The SKU must be paused or past its sale window on all shards, and must have no reserved
-// units or pending shipments. ifMatch is the required version, or 0 for any version.
+// units or pending shipments. ifMatch is the required version, or 0 for any version. It returns the anchor's last report
+// of the SKU.
 //
 // It can be rejected with CodeSKUNotFound, CodePreconditionFailed, CodeSKUOnSale or CodeTooFewAvailableToRemove. It returns a
 // *ComponentInUse if the SKU is a component of a bundle.
-func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) error {
+func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) (last *allocator.BucketReport, err error) {
 	check := func(ctx context.Context, stock *Stock) error {
+		last = new(*stock.Anchor)
 		if err := stock.CheckDeletable(); err != nil {
 			return err
 		}
 		return r.checkNotComponent(ctx, stock.Anchor.SKU)
 	}
-	return r.deleteSKU(ctx, sku, deleteConditions{ifMatch: ifMatch, check: check})
+	err = r.deleteSKU(ctx, sku, deleteConditions{ifMatch: ifMatch, check: check})
+	return last, err
 }
 
 // DeleteSKUIf is DeleteSKU for a caller that deletes many SKUs, and checks the conditions itself. It deletes the SKU if

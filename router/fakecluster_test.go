@@ -64,13 +64,13 @@ type fakeMembers struct {
 
 func (f *fakeMembers) Cluster() *clusterconfig.Cluster { return &f.cluster }
 
-func (f *fakeMembers) Change(context.Context, clusterconfig.Change) (*clusterconfig.Cluster, error) {
+func (f *fakeMembers) Change(context.Context, clusterconfig.Change) (clusterconfig.Transition, error) {
 	f.changeCalls++
 	f.resultsToLose--
 	if f.resultsToLose >= 0 {
-		return nil, context.DeadlineExceeded
+		return clusterconfig.Transition{}, context.DeadlineExceeded
 	}
-	return nil, f.rejection
+	return clusterconfig.Transition{}, f.rejection
 }
 
 func mustCreateSKU(t *testing.T, r *Router, sku string, units int64, change ...func(*api.PatchSKURequest)) {

@@ -90,10 +90,31 @@ func maintenanceObstacles(config *clusterconfig.Cluster, statuses []shardrpc.Mem
 			obstacles = append(obstacles, fmt.Sprintf("Shard %d: %s.", i, reason))
 		}
 	}
-	if len(obstacles) == 0 && status.FailureTolerance == 0 && len(config.Hosts[0]) >= minRedundantReplicas {
+	if len(obstacles) > 0 {
+		return obstacles
+	}
+	if status.FailureTolerance == 0 && len(config.Hosts[0]) >= minRedundantReplicas {
 		return []string{"The cluster tolerates no failure. Run stockade doctor to find the cause."}
 	}
-	return obstacles
+	return fullDiskObstacles(status)
+}
+
+// fullDiskObstacles reports the nodes that exit as soon as they need more disk space. It must be the last check, because
+// it permits a single such node to stop.
+func fullDiskObstacles(status *api.Cluster) []string {
+	var full []string
+	for i := range status.Nodes {
+		if n := &status.Nodes[i]; diagnose.IsDiskFull(n.DiskFreeBytes, n.DiskTotalBytes) {
+			full = append(full, n.ID)
+		}
+	}
+	switch len(full) {
+	case 0:
+		return nil
+	case 1:
+		return []string{fmt.Sprintf("The disk of node %s is full, so only node %[1]s may stop. Free up space, or replace that node.", full[0])}
+	}
+	return []string{fmt.Sprintf("The disks of nodes %s are full, so no node may stop. Free up space or enlarge the disks.", diagnose.JoinWithAnd(full))}
 }
 
 // minRedundantReplicas is the smallest number of replicas with which a shard survives the loss of one.

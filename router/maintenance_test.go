@@ -8,7 +8,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/router/api"
-	"stockade/router/diagnose"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
@@ -57,15 +56,16 @@ func (c *settledCluster) setVoters(shard allocator.ShardID, voters ...shardrpc.N
 	}
 }
 
+// mergedStatus returns the status that a router derives from the nodes' reports.
+func (c *settledCluster) mergedStatus() api.Cluster {
+	ops := clusterOps{core: &core{
+		members: &fakeMembers{cluster: *c.config}, shardCount: 2, activeShardCount: func() int { return 1 }, logTime: time.Now,
+	}}
+	return ops.mergeStatuses(c.statuses)
+}
+
 func (c *settledCluster) obstacles() string {
-	var status api.Cluster
-	for _, m := range c.statuses {
-		status.Nodes = append(status.Nodes, api.Node{ID: string(m.Node), Alive: m.Err == nil})
-	}
-	status.Shards = []api.Shard{mergeShardReports(0, c.statuses), mergeShardReports(1, c.statuses)}
-	status.Shards[1].Idle = true
-	status.FailureTolerance = diagnose.FailureTolerance(&status)
-	return strings.Join(maintenanceObstacles(c.config, c.statuses, &status), " ")
+	return strings.Join(maintenanceObstacles(c.config, c.statuses, new(c.mergedStatus())), " ")
 }
 
 func TestMaintenanceObstacles(t *testing.T) {
@@ -113,6 +113,21 @@ func TestMaintenanceObstacles(t *testing.T) {
 			"node b is not connected to node c",
 		},
 		"a slow disk": {func(c *settledCluster) { c.node("b").FsyncLatency = shardrpc.Nanos(time.Second) }, "disk of node b is too slow"},
+		"a full disk": {func(c *settledCluster) { c.fillDisk("c") }, "The disk of node c is full, so only node c may stop"},
+		"two full disks": {
+			func(c *settledCluster) {
+				c.fillDisk("b")
+				c.fillDisk("c")
+			},
+			"The disks of nodes b and c are full, so no node may stop",
+		},
+		"a full disk while a follower lags": {
+			func(c *settledCluster) {
+				c.fillDisk("b")
+				c.replica("c", 0).AppliedIndex = 10
+			},
+			"node c has not caught up",
+		},
 		"one copy of the event history": {
 			func(c *settledCluster) {
 				c.replica("a", 0).HistoryEntries = 9000

@@ -19,7 +19,7 @@ import (
 // Members reads and changes the cluster configuration, which lists the nodes and the placement of replicas.
 type Members interface {
 	Cluster() *clusterconfig.Cluster
-	Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error)
+	Change(ctx context.Context, change clusterconfig.Change) (clusterconfig.Transition, error)
 }
 
 // configChangeRetryInterval is the pause before a configuration change without a result is retried.
@@ -61,8 +61,12 @@ func (r *clusterOps) changeCluster(ctx context.Context, newChange func() cluster
 				return err
 			}
 			sent = true
-			_, err := r.members.Change(ctx, change)
-			if _, rejected := errors.AsType[*clusterconfig.RejectedError](err); err == nil || rejected {
+			transition, err := r.members.Change(ctx, change)
+			if err == nil {
+				reportConfigChange(ctx, change, transition)
+				return nil
+			}
+			if _, rejected := errors.AsType[*clusterconfig.RejectedError](err); rejected {
 				return err
 			}
 		} else if err := r.checkQuorum(&status, 0); err != nil && !sent {

@@ -38,7 +38,7 @@ type keyRecorder struct {
 	keys []string
 }
 
-func (k *keyRecorder) Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
+func (k *keyRecorder) Change(ctx context.Context, change clusterconfig.Change) (clusterconfig.Transition, error) {
 	k.keys = append(k.keys, change.IdempotencyKey)
 	return k.fakeMembers.Change(ctx, change)
 }

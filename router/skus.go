@@ -57,6 +57,12 @@ type SKUChangeResult struct {
 	At       api.Time // The log time at which the command was applied or replayed.
 	// Shortfall is the SKU's shortfall after the undo of a count, or after an adjustment that may cause one.
 	Shortfall int64
+	OnHand    int64 // The stock after an inventory count.
+
+	// Put is the command of a PUT or a PATCH.
+	Put *allocator.PutSKU
+	// Previous is the SKU whose policy the change has replaced. It is set only if the change required that version.
+	Previous *allocator.BucketReport
 
 	internalPolicyVersion uint64 // The internal version, by which shards confirm that the change has reached them.
 }
@@ -110,7 +116,9 @@ func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (
 	if err := r.keepTracking(ctx, req, &cmd.Policy); err != nil {
 		return SKUChangeResult{}, err
 	}
-	return r.proposeAtAnchor(ctx, req.SKU, cmd)
+	res, err := r.proposeAtAnchor(ctx, req.SKU, cmd)
+	res.Put = cmd
+	return res, err
 }
 
 // ValidateSaleEnd checks that a draw that has not started ends before its sale. Most turns are near the end of a draw, so
@@ -220,6 +228,7 @@ func (r *skuOps) PatchSKU(
 			return SKUChangeResult{}, &Invalid{errs}
 		}
 		res, err := r.PutSKU(ctx, &req)
+		res.Previous = &anchor
 		rejection, _ := errors.AsType[*Rejection](err)
 		if ifMatch != 0 || rejection == nil || rejection.Code != allocator.CodePreconditionFailed {
 			return res, err
@@ -309,6 +318,22 @@ func (r *skuOps) SetPaused(ctx context.Context, sku string, paused bool) (SKUCha
 	return r.setPaused(ctx, &allocator.SetPaused{SKU: allocator.SKU(sku), Paused: paused})
 }
 
+// SetPausedFrom is SetPaused for a caller that has just read the SKU from its anchor shard, and wants to know whether its
+// own command has changed the SKU. If so, the result has Previous. read may be nil.
+func (r *skuOps) SetPausedFrom(ctx context.Context, sku string, read *allocator.BucketReport, paused bool) (SKUChangeResult, error) {
+	if read == nil || read.Policy.Paused == paused || r.requireFormat(format.BulkJobs) != nil {
+		return r.SetPaused(ctx, sku, paused)
+	}
+	res, err := r.setPaused(ctx, &allocator.SetPaused{SKU: read.SKU, Paused: paused, IfMatch: read.Policy.PublicVersion()})
+	if !isRejectedWith(err, allocator.CodePreconditionFailed) {
+		res.Previous = read
+		return res, err
+	}
+	// The dispatcher resends a command whose outcome is unknown, so the first copy may have changed the version.
+	res, err = r.SetPaused(ctx, sku, paused)
+	return res, errorAfterPartialChange(err, true)
+}
+
 func (r *skuOps) setPaused(ctx context.Context, cmd *allocator.SetPaused) (SKUChangeResult, error) {
 	res, err := r.proposeAtAnchor(ctx, string(cmd.SKU), cmd)
 	if err == nil {
@@ -330,17 +355,12 @@ func (r *skuOps) proposeAtAnchor(ctx context.Context, sku string, cmd allocator.
 // ReadOrResetBuyerUsage returns how many units of a SKU count against a buyer's limit. With reset, the count restarts
 // at 0, and earlier reservations and purchases never count again.
 //
-// The buyer's home shard has the count, but may not know the SKU, so the anchor shard is read first. It can be
-// rejected with CodeSKUNotFound.
-func (r *skuOps) ReadOrResetBuyerUsage(ctx context.Context, sku, buyerID string, reset bool) (b api.Buyer, err error) {
-	anchor, err := r.ReadAtAnchor(ctx, sku)
-	if err != nil {
-		return b, err
-	}
+// The buyer's home shard has the count, but may not know the SKU. anchor is the SKU as ReadAtAnchor returned it.
+func (r *skuOps) ReadOrResetBuyerUsage(ctx context.Context, anchor *allocator.BucketReport, buyerID string, reset bool) (api.Buyer, error) {
 	buyer := r.hasher.buyerHash(buyerID)
 	cmd := &allocator.CountBuyerUnits{SKU: anchor.SKU, Buyer: buyer, Reset: reset, LimitGroup: anchor.Policy.LimitGroup}
 	res, err := r.propose(ctx, r.homeShardOf(buyerID, allocator.Key{}, buyer), cmd)
 	return api.Buyer{
-		SKU: sku, BuyerID: buyerID, Counted: int64(res.UnitCount), MaxPerBuyer: int64(anchor.Policy.MaxPerBuyer),
+		SKU: string(anchor.SKU), BuyerID: buyerID, Counted: int64(res.UnitCount), MaxPerBuyer: int64(anchor.Policy.MaxPerBuyer),
 	}, err
 }

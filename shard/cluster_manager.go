@@ -58,51 +58,52 @@ func (m *clusterManager) Cluster() *clusterconfig.Cluster { return m.clusterConf
 
 // Change changes the cluster configuration and returns the result. If this node does not lead shard 0, it forwards
 // the change to the other nodes. The error is a clusterconfig.RejectedError if the change is invalid.
-func (m *clusterManager) Change(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
-	c, err := m.changeAsLeader(ctx, change)
+func (m *clusterManager) Change(ctx context.Context, change clusterconfig.Change) (clusterconfig.Transition, error) {
+	changed, err := m.changeAsLeader(ctx, change)
 	if !errors.Is(err, clusterconfig.ErrNotLeader) {
-		return c, err
+		return changed, err
 	}
-	if c, err = clusterconfig.RequestChange(ctx, m.network, m.peers.Addresses(), change); err == nil {
-		err = m.adoptConfig(c)
+	if changed, err = clusterconfig.RequestChange(ctx, m.network, m.peers.Addresses(), change); err == nil {
+		err = m.adoptConfig(changed.After)
 	}
-	return c, err
+	return changed, err
 }
 
 // changeAsLeader commits a configuration change to the log of shard 0. This also works during a restore. It returns
 // clusterconfig.ErrNotLeader if this node does not lead shard 0.
-func (m *clusterManager) changeAsLeader(ctx context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
+func (m *clusterManager) changeAsLeader(ctx context.Context, change clusterconfig.Change) (clusterconfig.Transition, error) {
 	select {
 	case m.changeSemaphore <- struct{}{}:
 		defer func() { <-m.changeSemaphore }()
 	case <-ctx.Done():
-		return nil, fmt.Errorf("another cluster change is in progress: %w", context.Cause(ctx))
+		return clusterconfig.Transition{}, fmt.Errorf("another cluster change is in progress: %w", context.Cause(ctx))
 	}
 	r := m.replicas.get(0)
 	if r == nil || !r.group.IsLeader() || r.group.Barrier(ctx) != nil {
-		return nil, clusterconfig.ErrNotLeader
+		return clusterconfig.Transition{}, clusterconfig.ErrNotLeader
 	}
 	current, err := m.committedConfig(r)
 	if err == nil {
 		err = m.checkChange(ctx, current, change)
 	}
 	if err != nil {
-		return nil, err
+		return clusterconfig.Transition{}, err
 	}
 	next, err := current.ApplyChange(change)
+	changed := clusterconfig.Transition{Before: current, After: next}
 	if err != nil || next == current {
-		return next, err
+		return changed, err
 	}
 	record := raftfsm.MetaRecord{Revision: next.Revision, Content: string(next.Encode())}
 	if err = raftfsm.SetMetaRecord(ctx, r.group, current.Format, record); err != nil {
-		return nil, fmt.Errorf("the outcome of the cluster change is unknown: %w", err)
+		return clusterconfig.Transition{}, fmt.Errorf("the outcome of the cluster change is unknown: %w", err)
 	}
 	m.log.Info("cluster configuration changed",
 		"change", string(change.Op), "of", cmp.Or(string(change.Node), change.Token.Name), "revision", next.Revision)
 	if err = m.adoptConfig(next); err == nil {
 		m.announceConfigToPeers(ctx)
 	}
-	return next, err
+	return changed, err
 }
 
 // announceConfigToPeers makes the connected nodes adopt the current configuration. For example, a new API token must

@@ -37,10 +37,11 @@ type stateMachineError struct {
 func (e *stateMachineError) Unwrap() error { return e.error }
 
 // RestartWouldFailAgain reports whether a node that exited with err would fail again after a restart. This is the case
-// if its data is corrupt or has diverged from the other nodes, or if it is a copy of a running node.
+// if its data is corrupt or has diverged from the other nodes, if it is a copy of a running node, or if it is no
+// longer a member.
 func RestartWouldFailAgain(err error) bool {
 	var damage *wal.DamageError
-	return errors.As(err, &damage) || errors.Is(err, peernet.ErrDuplicateNode)
+	return errors.As(err, &damage) || errors.Is(err, peernet.ErrDuplicateNode) || errors.Is(err, clusterconfig.ErrRemoved)
 }
 
 var errDiskFull = errors.New("the disk is full")

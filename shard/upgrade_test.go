@@ -92,7 +92,7 @@ func TestPostponementSurvivesOlderLeader(t *testing.T) {
 		})
 		must(t, err)
 
-		dropped := *postponed
+		dropped := *postponed.After
 		dropped.Revision++
 		dropped.UpgradePostponedUntil = 0
 		record := raftfsm.MetaRecord{Revision: dropped.Revision, Content: string(dropped.Encode())}

@@ -14,6 +14,12 @@ const TimeLayout = "2006-01-02T15:04:05.000Z"
 // [TimeLayout]. The zero value means that the time is not set, and optional fields omit it.
 type Time int64
 
+// RFC 3339 has only the years 0000 to 9999. A time outside this range is written as the nearer of these two.
+const (
+	earliestWrittenTime Time = -62_167_219_200_000
+	latestWrittenTime   Time = 253_402_300_799_999
+)
+
 // TimeOf converts t to a [Time], truncated to milliseconds. It returns 0 for the zero [time.Time].
 func TimeOf(t time.Time) Time {
 	if t.IsZero() {
@@ -36,13 +42,11 @@ func (t Time) String() string {
 	return string(b)
 }
 
-// AppendText appends t, formatted with [TimeLayout], to b. It never returns an error.
+// AppendText appends t, formatted with [TimeLayout], to b. A time after the year 9999 is written as the last
+// millisecond of that year, and likewise before the year 0. It never returns an error.
 func (t Time) AppendText(b []byte) ([]byte, error) {
-	at := time.UnixMilli(int64(t)).UTC()
+	at := time.UnixMilli(int64(min(max(t, earliestWrittenTime), latestWrittenTime))).UTC()
 	year, month, day := at.Date()
-	if year < 0 || year > 9999 {
-		return at.AppendFormat(b, TimeLayout), nil
-	}
 	// Every reservation response has two timestamps, and AppendFormat is several times slower than this code.
 	hour, minute, second := at.Clock()
 	b = append(appendDigits(b, year, 1000), '-')

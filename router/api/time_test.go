@@ -52,6 +52,12 @@ func TestAppendTextMatchesTimeLayout(t *testing.T) {
 	}
 	for _, ms := range moments {
 		want := time.UnixMilli(ms).UTC().Format(TimeLayout)
+		switch year := time.UnixMilli(ms).UTC().Year(); {
+		case year < 0:
+			want = "0000-01-01T00:00:00.000Z"
+		case year > 9999:
+			want = "9999-12-31T23:59:59.999Z"
+		}
 		if got := Time(ms).String(); got != want {
 			t.Fatalf("Time(%d) is formatted as %s, want %s", ms, got, want)
 		}

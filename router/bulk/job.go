@@ -33,6 +33,8 @@ type job struct {
 
 	// writeErr is the error with which an entry could not be stored. The attempt changes no further SKUs after that.
 	writeErr error
+
+	ownChanges map[int]bool // The indexes of the SKUs that this attempt has changed, rather than another one.
 }
 
 // jobEntry is one entry of a job. It is stored as compressed JSON, which is part of format 6.
@@ -178,6 +180,7 @@ func (j *job) appendOrCatchUp(ctx context.Context, e *jobEntry) error {
 	switch {
 	case err == nil:
 		j.applyEntry(e, at)
+		j.noteOwnChanges(e)
 	case hasCode(err, allocator.CodePreconditionFailed):
 		return j.loadNewEntries(ctx)
 	case hasCode(err, allocator.CodeKeyExpired):
@@ -200,4 +203,16 @@ func (e *jobEntry) encode() []byte {
 func hasCode(err error, code allocator.Code) bool {
 	rejection, ok := errors.AsType[*router.Rejection](err)
 	return ok && rejection.Code == code
+}
+
+// noteOwnChanges records the SKUs that an entry of this attempt has stored as changed.
+func (j *job) noteOwnChanges(e *jobEntry) {
+	for i := range e.Steps {
+		if s := &e.Steps[i]; s.State == stepChanged {
+			if j.ownChanges == nil {
+				j.ownChanges = make(map[int]bool)
+			}
+			j.ownChanges[s.SKUIndex] = true
+		}
+	}
 }

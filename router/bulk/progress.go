@@ -20,6 +20,8 @@ type Progress struct {
 	Result api.BulkResult
 	// OnChange is called for each SKU that was changed. It gets the old and the new values of the policy fields, if any.
 	OnChange func(sku string, before, after api.MergePatch)
+	// OnReplay is called instead of OnChange for a SKU that another attempt has changed.
+	OnReplay func(sku string, before, after api.MergePatch)
 	// OnUnknownOutcome is called for each SKU that may or may not have been changed.
 	OnUnknownOutcome func(sku string)
 	OnRound          func() // OnRound is called at the start and after each round.
@@ -57,6 +59,12 @@ func (p *Progress) addDone(sku string, changed bool) {
 func (p *Progress) addChanged(sku string, before, after api.MergePatch) {
 	p.Result.Changed++
 	p.OnChange(sku, before, after)
+}
+
+// addReplayed counts a SKU that another attempt has changed.
+func (p *Progress) addReplayed(sku string, before, after api.MergePatch) {
+	p.Result.Changed++
+	p.OnReplay(sku, before, after)
 }
 
 // addError counts a SKU that failed with an error.

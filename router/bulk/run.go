@@ -229,8 +229,10 @@ func (j *job) reportApplied(t *skuTask, progress *Progress) {
 		progress.addRejected(t.sku, s.Code, s.Detail)
 	case s.State == stepUnchanged:
 		progress.addDone(t.sku, false)
-	case !s.isUnfinished():
+	case !s.isUnfinished() && j.ownChanges[t.index]:
 		progress.addChanged(t.sku, s.Before, s.After)
+	case !s.isUnfinished():
+		progress.addReplayed(t.sku, s.Before, s.After)
 	case j.undoStartedAt != 0:
 		progress.addError(t.sku, undoneError(t.sku))
 	default:

@@ -27,7 +27,7 @@ func findProblems(m *api.Moment) []api.Trouble {
 
 // oversoldOrStrandedProblems reports oversold and stranded units of a SKU.
 func oversoldOrStrandedProblems(s *api.BusySKU) (all []api.Trouble) {
-	audit := "stockade sku audit " + s.SKU
+	audit := "stockade sku audit " + wording.ShellOperand(s.SKU)
 	if s.Oversold > 0 {
 		all = append(all, api.Trouble{
 			Severe: true, Command: audit, Runbook: "StockadeInvariantViolated",

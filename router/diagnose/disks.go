@@ -27,7 +27,7 @@ func diskSpaceFindings(n *api.Node) []finding {
 		f.Do = "Check that the directory exists and that its volume is mounted. Do not restart the node before you know the cause."
 	case !n.Alive || !IsDiskAlmostFull(n.DiskFreeBytes, n.DiskTotalBytes):
 		return nil
-	case n.DiskFreeBytes < FullDiskFreeBytes:
+	case IsDiskFull(n.DiskFreeBytes, n.DiskTotalBytes):
 		f.Severe = true
 		f.Condition = fmt.Sprintf("the disk of node %s is full: %s", n.ID, space)
 		f.Do = "The node exits as soon as it needs more space. " + freeUpSpace
@@ -43,6 +43,12 @@ func diskSpaceFindings(n *api.Node) []finding {
 // unknown.
 func IsDiskAlmostFull(freeBytes, totalBytes uint64) bool {
 	return float64(freeBytes) < MinDiskFreeRatio*float64(totalBytes)
+}
+
+// IsDiskFull reports whether a disk has no room for a node's next write. It returns false if the size is 0, which means
+// unknown.
+func IsDiskFull(freeBytes, totalBytes uint64) bool {
+	return totalBytes > 0 && freeBytes < fullDiskFreeBytes
 }
 
 func exitedWithFullDisk(n *api.Node) bool { return n.Fault != nil && n.Fault.DiskFull }

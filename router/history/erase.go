@@ -24,7 +24,7 @@ func (s *Store) eraseBuyer(buyer string) error {
 				}
 				var n AuditRecord
 				err := json.Unmarshal(v, &n)
-				if err == nil && n.eraseBuyer(buyer, quoted) {
+				if err == nil && n.eraseBuyers(func(other string) bool { return other == buyer }) {
 					changed[string(k)], err = json.Marshal(n)
 				}
 				return err
@@ -42,15 +42,19 @@ func (s *Store) eraseBuyer(buyer string) error {
 	})
 }
 
-// eraseBuyer removes a buyer ID from the record, and reports whether the record changed. quoted is the ID as JSON.
-func (a *AuditRecord) eraseBuyer(buyer string, quoted []byte) (changed bool) {
-	if a.Target["buyer"] == buyer {
+// eraseBuyers removes the buyer IDs from the record for which isErased returns true. It reports whether the record changed.
+func (a *AuditRecord) eraseBuyers(isErased func(buyer string) bool) (changed bool) {
+	if buyer, ok := a.Target["buyer"]; ok && isErased(buyer) {
 		delete(a.Target, "buyer")
 		changed = true
 	}
 	for _, document := range []*json.RawMessage{&a.Before, &a.After, &a.Detail} {
+		if !bytes.Contains(*document, []byte(`"buyer_id"`)) { // This avoids decoding nearly all documents.
+			continue
+		}
 		var fields map[string]json.RawMessage
-		if json.Unmarshal(*document, &fields) == nil && bytes.Equal(fields["buyer_id"], quoted) {
+		var buyer string
+		if json.Unmarshal(*document, &fields) == nil && json.Unmarshal(fields["buyer_id"], &buyer) == nil && isErased(buyer) {
 			delete(fields, "buyer_id")
 			*document, _ = json.Marshal(fields) // All fields are valid JSON.
 			changed = true
@@ -73,37 +77,40 @@ func (a *AuditRecord) countErasableFields() int {
 	return count
 }
 
-// erasureMemory exceeds the time for which a page of a handover can have a buyer that this node has erased.
+// erasureMemory exceeds the time for which a record with an erased buyer can be on its way to this node. A page of a
+// handover takes at most handoverPageTimeout. A request takes at most 30 seconds, and its record twice auditBatchTimeout.
 const erasureMemory = 2 * handoverPageTimeout
 
-// recentErasures keeps erased buyer IDs in memory for a moment, because an erasure can overtake a page of a handover.
+// recentErasures keeps erased buyer IDs in memory for a moment, because an erasure can overtake a record.
 type recentErasures struct {
 	mu     sync.Mutex
-	buyers []string // The oldest is first.
+	buyers map[string]int // The number of recent erasures of each buyer.
 }
 
 func (e *recentErasures) add(buyer string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.buyers = append(e.buyers, buyer)
-	time.AfterFunc(erasureMemory, e.dropOldest)
+	if e.buyers == nil {
+		e.buyers = make(map[string]int)
+	}
+	e.buyers[buyer]++
+	time.AfterFunc(erasureMemory, func() { e.drop(buyer) })
 }
 
-func (e *recentErasures) dropOldest() {
+func (e *recentErasures) drop(buyer string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.buyers[0] = ""
-	e.buyers = e.buyers[1:]
+	e.buyers[buyer]--
+	if e.buyers[buyer] == 0 {
+		delete(e.buyers, buyer)
+	}
 }
 
 // applyTo erases the buyers from records.
 func (e *recentErasures) applyTo(records []AuditRecord) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, buyer := range e.buyers {
-		quoted, _ := json.Marshal(buyer) // Encoding a string cannot fail.
-		for i := range records {
-			records[i].eraseBuyer(buyer, quoted)
-		}
+	for i := range records {
+		records[i].eraseBuyers(func(buyer string) bool { return e.buyers[buyer] > 0 })
 	}
 }

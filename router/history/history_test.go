@@ -220,11 +220,11 @@ func TestEraseBuyer(t *testing.T) {
 	r := NewRecorder(Config{Nodes: func() map[shardrpc.NodeID]shardrpc.Node {
 		return map[shardrpc.NodeID]shardrpc.Node{"n": sizeLimitedNode{Store: s}}
 	}})
-	// This record is still in memory.
-	r.AddAuditRecord(AuditRecord{ID: "4", At: at, Op: "reset_buyer", Target: map[string]string{"buyer": "ann"}})
 	if unreachable := r.EraseBuyer(t.Context(), "ann"); len(unreachable) > 0 {
 		t.Fatalf("the nodes %v did not respond to the erasure, want all to respond", unreachable)
 	}
+	// The erasure has overtaken this record.
+	<-r.AddAuditRecord(AuditRecord{ID: "4", At: at, Op: "reset_buyer", Target: map[string]string{"buyer": "ann"}}).settled
 	records, err := s.ReadAuditLog(t.Context(), &AuditQuery{Before: AuditCursorAt(at + 1000), Limit: 10})
 	text, _ := json.Marshal(records)
 	if err != nil || len(records) != 4 || strings.Contains(string(text), "ann") || !strings.Contains(string(text), "bob") {

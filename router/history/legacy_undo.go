@@ -39,8 +39,8 @@ func (r *Recorder) QueryUndoChunks(ctx context.Context, changeID string) (chunks
 	if r == nil {
 		return nil, nil
 	}
-	r.sendBatch(r.takeBatch()) // Some chunks may still be in memory.
-	const page = 32            // A page has at most 1 MiB.
+	r.audit.awaitEarlierRecords(ctx) // Some chunks may still be on their way.
+	const page = 32                  // A page has at most 1 MiB.
 	query := AuditQuery{Before: AuditCursorAt(time.Now().Add(time.Hour).UnixMilli()), UndoChangeID: changeID, Limit: page}
 	for {
 		var records []AuditRecord

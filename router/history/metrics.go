@@ -22,3 +22,27 @@ func newMetrics() metrics {
 
 // RegisterMetrics registers the metrics of the store.
 func (s *Store) RegisterMetrics(r prometheus.Registerer) { r.MustRegister(s.metrics.earlyDeletions) }
+
+// auditFailures counts the audit records that did not get their copies.
+type auditFailures struct {
+	byOutcome           *prometheus.CounterVec
+	late, oneCopy, lost prometheus.Counter
+}
+
+func newAuditFailures() auditFailures {
+	failures := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "stockade_audit_log_write_failures_total",
+		Help: "Audit log entries of this process that two nodes did not have in time for the response (late), that only one of several nodes has stored (one_copy), or that no node has acknowledged (lost).",
+	}, []string{"outcome"})
+	return auditFailures{
+		byOutcome: failures,
+		late:      failures.WithLabelValues("late"),
+		oneCopy:   failures.WithLabelValues("one_copy"),
+		lost:      failures.WithLabelValues("lost"),
+	}
+}
+
+// RegisterMetrics registers the metrics of the recorder.
+func (r *Recorder) RegisterMetrics(registry prometheus.Registerer) {
+	registry.MustRegister(r.audit.failures.byOutcome)
+}

@@ -21,7 +21,8 @@ type placement struct {
 	//
 	// Readers add up the rows of different sources, and choose the most complete copy within one source. If two sets
 	// of nodes stored different parts of a minute under one source, readers would drop one part. The source therefore
-	// identifies the targets as well as the process. A replacement counts as another target.
+	// identifies the targets as well as the process. A replacement counts as another target. If all nodes are
+	// targets, the source identifies the connected ones.
 	source string
 	// targets receive the rows.
 	targets []shardrpc.NodeID
@@ -38,7 +39,8 @@ type placement struct {
 func placeResponseCounts(self string, nodes map[shardrpc.NodeID]shardrpc.Node, zones, incarnations map[shardrpc.NodeID]string) placement {
 	ids := slices.Sorted(maps.Keys(nodes))
 	if len(ids) <= responseCountCopies {
-		return placement{source: self + "@" + nodeSetFingerprint(ids, incarnations), targets: ids}
+		connected := slices.DeleteFunc(slices.Clone(ids), func(id shardrpc.NodeID) bool { return !isConnected(nodes[id]) })
+		return placement{source: self + "@" + nodeSetFingerprint(connected, incarnations), targets: ids}
 	}
 	var connected, disconnected []shardrpc.NodeID
 	for _, id := range nodeRingFrom(self, ids, zones) {

@@ -198,9 +198,9 @@ func TestSmallClusterKeepsItsTargetsWhileOneIsDown(t *testing.T) {
 	c := newTestCluster(t, 3)
 	source := placeResponseCounts("n1", c.members(), nil, nil).source
 	c.nodes["n2"].down = true
-	want := placement{source: source, targets: []shardrpc.NodeID{"n1", "n2", "n3"}}
-	if got := placeResponseCounts("n1", c.members(), nil, nil); !reflect.DeepEqual(got, want) {
-		t.Errorf("expected %+v, got %+v", want, got)
+	got := placeResponseCounts("n1", c.members(), nil, nil)
+	if !reflect.DeepEqual(got.targets, []shardrpc.NodeID{"n1", "n2", "n3"}) || got.source == source {
+		t.Errorf("expected all three targets and another source than %s, got %+v", source, got)
 	}
 }
 
@@ -301,6 +301,7 @@ func TestAuditRecordsAndTokenUsesReachAllNodes(t *testing.T) {
 	c.sellWith(func(r *Recorder) {
 		if r.cfg.ProcessName == testRouter {
 			r.AddAuditRecord(AuditRecord{ID: "pause"})
+			r.audit.awaitIdle(t.Context())
 			r.RecordTokenUse("checkout", TokenUse{At: 1})
 		}
 		r.sendBatch(r.takeBatch())
@@ -331,4 +332,29 @@ func TestReportsIncludeRowsThatOnlySparesStore(t *testing.T) {
 		c.sold++
 	}
 	c.expectCompleteReports()
+}
+
+// TestReportsSurviveRollingRestartOfThreeNodes lets each node miss rows of a router that keeps running.
+func TestReportsSurviveRollingRestartOfThreeNodes(t *testing.T) {
+	for name, stop := range map[string]func(n *testNode, isStopped bool){
+		"the router notices the restart": func(n *testNode, isStopped bool) { n.down = isStopped },
+		"the node seems connected":       func(n *testNode, isStopped bool) { n.rejects = isStopped },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newTestCluster(t, 3)
+			router := NewRecorder(Config{ProcessName: testRouter, Nodes: c.members})
+			for _, id := range []shardrpc.NodeID{"n1", "n2", "n3", "n1"} {
+				stop(c.nodes[id], true)
+				for range 2 {
+					for sku := range testSKUs {
+						router.CountResponse(fmt.Sprint("sku-", sku), codeOK, time.Unix(testMinute+1, 0))
+					}
+					router.sendBatch(router.takeBatch())
+					c.sold++
+				}
+				stop(c.nodes[id], false)
+			}
+			c.expectCompleteReports()
+		})
+	}
 }

@@ -123,6 +123,9 @@ func (cfg Config) withDefaults() Config {
 	if cfg.IsCatchingUp == nil {
 		cfg.IsCatchingUp = func(allocator.ShardID) bool { return false }
 	}
+	if cfg.Log == nil {
+		cfg.Log = slog.Default()
+	}
 	if cfg.LogTime == nil {
 		cfg.LogTime = time.Now
 	}
@@ -130,15 +133,14 @@ func (cfg Config) withDefaults() Config {
 }
 
 // Recorder counts the responses of a process, and the unit changes in the shards that have a replica on its node.
-// It also collects audit records and token uses, and queries the stores of all nodes. It is safe for concurrent
+// It also collects token uses, sends audit records, and queries the stores of all nodes. It is safe for concurrent
 // use.
 type Recorder struct {
-	cfg            Config
-	flushRequests  chan chan struct{} // Run closes each channel that it receives, after a flush.
-	done           chan struct{}      // It is closed when Run returns.
-	lastFlush      atomic.Pointer[flushState]
-	isSendingBatch atomic.Bool        // Run has taken a batch that the nodes may not have stored yet.
-	summary        chan cachedSummary // It holds one value, except while QuerySummary has taken it.
+	cfg           Config
+	flushRequests chan chan struct{} // Run closes each channel that it receives, after a flush.
+	done          chan struct{}      // It is closed when Run returns.
+	lastFlush     atomic.Pointer[flushState]
+	summary       chan cachedSummary // It holds one value, except while QuerySummary has taken it.
 
 	// Only Run uses these fields.
 	unsavedUnitRows     map[rowKey]*Row             // The unit counts that are not saved yet.
@@ -154,12 +156,13 @@ type Recorder struct {
 	sellOutsPausedUntil time.Time
 
 	responses        responseCounters
-	sourceGeneration atomic.Uint64 // It is a part of the source of the response counts. See sendBatch.
+	sourceGeneration sourceGeneration
 
-	mu           sync.Mutex
-	auditRecords []AuditRecord
-	skuListParts []SKUListPart
-	tokenUses    map[string]TokenUse
+	audit   *auditSender
+	changes changeGate
+
+	mu        sync.Mutex
+	tokenUses map[string]TokenUse
 }
 
 // rowKey identifies a row by its series and its start in Unix seconds.
@@ -181,6 +184,7 @@ func NewRecorder(cfg Config) *Recorder {
 		wasNodeConnected:  make(map[shardrpc.NodeID]bool),
 		sellOutCandidates: make(map[string]sellOutCandidate),
 	}
+	r.audit = newAuditSender(&r.cfg)
 	r.summary <- cachedSummary{}
 	if cfg.Store != nil {
 		for shard := range cfg.ShardCount {
@@ -200,19 +204,6 @@ func rowTime(at int64, series int) int64 {
 		return at - at%60
 	}
 	return at
-}
-
-// AddAuditRecord queues a record for the audit log. Run sends it to all nodes within a second. For a request that
-// changes many SKUs, changes lists all of them, and is sorted in place. A nil Recorder does nothing.
-func (r *Recorder) AddAuditRecord(record AuditRecord, changes ...SKUChange) {
-	if r == nil {
-		return
-	}
-	parts := splitSKUList(&record, changes)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.auditRecords = append(r.auditRecords, record)
-	r.skuListParts = append(r.skuListParts, parts...)
 }
 
 // Run polls the local shards every second and flushes the counts periodically. When stop is closed, it polls and
@@ -254,12 +245,10 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 		now := time.Now()
 		isDue := now.Sub(lastFlush) >= interval || len(r.unsavedUnitRows) >= r.maxUnitRows
 		isHandoverDue := r.isHandoverDue() // The node can then lose its connections at any time.
-		if !running || flushed != nil || isDue || isHandoverDue || r.hasAuditRecords() {
+		if !running || flushed != nil || isDue || isHandoverDue {
 			lastFlush = now
 			r.saveUnitRows(now)
-			r.isSendingBatch.Store(true)
 			r.sendBatch(r.takeBatch())
-			r.isSendingBatch.Store(false)
 		}
 		if isHandoverDue && !hasStartedHandover {
 			hasStartedHandover = true
@@ -306,25 +295,13 @@ func (r *Recorder) Wait() { <-r.done }
 // SendRemaining sends what was recorded after the last flush of Run.
 func (r *Recorder) SendRemaining() { r.sendBatch(r.takeBatch()) }
 
-// hasAuditRecords reports whether audit records are queued. They must not be lost, so they trigger a flush.
-func (r *Recorder) hasAuditRecords() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.auditRecords) > 0
-}
-
-// takeBatch removes and returns the response counts, audit records and token uses that were collected since the
-// last call.
+// takeBatch removes and returns the response counts and token uses that were collected since the last call.
 func (r *Recorder) takeBatch() *Batch {
 	r.mu.Lock()
-	records := r.auditRecords
-	parts := r.skuListParts
 	uses := r.tokenUses
-	r.auditRecords = nil
-	r.skuListParts = nil
 	r.tokenUses = nil
 	r.mu.Unlock()
-	return &Batch{Series: r.takeResponseSeries(), AuditRecords: records, SKUListParts: parts, TokenUses: uses}
+	return &Batch{Series: r.takeResponseSeries(), TokenUses: uses}
 }
 
 func getOrCreateRow(rows map[rowKey]*Row, key rowKey) *Row {

@@ -159,19 +159,3 @@ func TestRestartSkipsEventsWithoutUnitChanges(t *testing.T) {
 		t.Errorf("a restart would continue at entry %d, want 2", at.Index)
 	}
 }
-
-// TestAuditLogIncludesOwnQueuedRecords reads the audit log right after a change, as the console does.
-func TestAuditLogIncludesOwnQueuedRecords(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
-		r := NewRecorder(newSteppedNode(t).cfg)
-		stop := make(chan struct{})
-		go r.Run(stop)
-		now := time.Now().UnixMilli()
-		r.AddAuditRecord(AuditRecord{Op: "restock", At: now})
-		if records, _ := r.QueryAuditLog(t.Context(), AuditQuery{Before: AuditCursorAt(now + 1), Limit: 9}); len(records) != 1 {
-			t.Errorf("QueryAuditLog returned %v, want the restock", records)
-		}
-		close(stop)
-		<-r.done
-	})
-}

@@ -132,8 +132,8 @@ func (s *Store) HandleRequest(ctx context.Context, encoded []byte) ([]byte, erro
 			return err
 		})
 	case q.AuditLog != nil:
-		if q.AuditLog.UndoChangeID != "" {
-			s.recorder.Load().flushAndWait(ctx)
+		if r := s.recorder.Load(); r != nil && q.AuditLog.UndoChangeID != "" {
+			r.audit.awaitEarlierRecords(ctx)
 		}
 		result.AuditRecords, err = s.ReadAuditLog(ctx, q.AuditLog)
 	case q.TokenUses:
@@ -181,9 +181,6 @@ func (r *Recorder) queryRows(ctx context.Context, query RowQuery, admit func(jso
 // QueryAuditLog returns the matching audit records from all nodes, newest first and without duplicates. It also
 // lists the nodes that did not respond.
 func (r *Recorder) QueryAuditLog(ctx context.Context, query AuditQuery) (records []AuditRecord, unreachable []string) {
-	if r != nil && (r.hasAuditRecords() || r.isSendingBatch.Load()) { // The caller may have just made a change through this process.
-		r.flushAndWait(ctx)
-	}
 	if query.SKU != "" {
 		return r.queryAuditLogOfSKU(ctx, query)
 	}
@@ -223,11 +220,8 @@ func mergeAuditRecords(all []response, query *AuditQuery) []AuditRecord {
 }
 
 // EraseBuyer removes a buyer ID from the audit records on all nodes. It returns the nodes that did not respond.
+// The other nodes also erase the ID from the records that are still on their way.
 func (r *Recorder) EraseBuyer(ctx context.Context, buyer string) (unreachable []string) {
-	if r == nil {
-		return nil
-	}
-	r.sendBatch(r.takeBatch()) // Records that are still in memory may name the buyer too.
 	_, unreachable = r.queryAllNodes(ctx, request{EraseBuyer: buyer})
 	return unreachable
 }

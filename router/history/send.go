@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"sync/atomic"
 
 	"stockade/shard/shardrpc"
 )
@@ -19,26 +18,50 @@ func (r *Recorder) sendBatch(batch *Batch) {
 	}
 	nodes := r.cfg.Nodes()
 	chosen := r.placeOnRemainingNodes(nodes)
-	source := chosen.source
-	if generation := r.sourceGeneration.Load(); generation > 0 {
-		source += "." + strconv.FormatUint(generation, 36)
-	}
+	source := chosen.source + r.sourceGeneration.suffix()
 	for i := range batch.Series {
 		batch.Series[i].Source = source
 	}
-	if len(chosen.targets) == len(nodes) {
-		sendInParts(batch, nodes, chosen.targets, nil)
-		return
-	}
+	rows := batch
 	var sending sync.WaitGroup
-	sending.Go(func() {
-		sendInParts(batch.withoutSeries(), nodes, slices.Collect(maps.Keys(nodes)), nil)
-	})
-	if missedAllTargets := sendInParts(&Batch{Series: batch.Series}, nodes, chosen.targets, chosen.spares); missedAllTargets {
-		// Only the spares may have these rows. If the targets stored further rows of the source, no copy would be complete.
-		r.sourceGeneration.Add(1)
+	if len(chosen.targets) < len(nodes) {
+		rows = &Batch{Series: batch.Series}
+		sending.Go(func() { sendInParts(batch.withoutSeries(), nodes, slices.Collect(maps.Keys(nodes)), nil) })
+	}
+	missed := sendInParts(rows, nodes, chosen.targets, chosen.spares)
+	if len(rows.Series) > 0 {
+		r.sourceGeneration.noteMissedTargets(missed, len(chosen.targets))
 	}
 	sending.Wait()
+}
+
+// sourceGeneration is a part of the source of a process's response counts. Readers choose one copy of each source, so
+// some node must have all its rows. The generation therefore advances before further targets can miss rows of the source.
+type sourceGeneration struct {
+	mu     sync.Mutex
+	number uint64
+	missed []shardrpc.NodeID // The targets that missed the last batch, sorted.
+}
+
+// suffix returns the text to append to the source.
+func (g *sourceGeneration) suffix() string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.number == 0 {
+		return ""
+	}
+	return "." + strconv.FormatUint(g.number, 36)
+}
+
+// noteMissedTargets advances the generation if other targets than before have missed a batch. It also does so if all
+// targets have missed it, because then only spares can have the rows, and the next batch may go to other spares.
+func (g *sourceGeneration) noteMissedTargets(missed []shardrpc.NodeID, targetCount int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !slices.Equal(missed, g.missed) || len(missed) == targetCount {
+		g.number++
+	}
+	g.missed = missed
 }
 
 // placeOnRemainingNodes calls placeResponseCounts without the nodes that are being removed.
@@ -56,26 +79,31 @@ func (r *Recorder) placeOnRemainingNodes(nodes map[shardrpc.NodeID]shardrpc.Node
 }
 
 // sendInParts sends a batch to the targets, and splits it if it is too long for one request. For each target that
-// fails to acknowledge a part, one spare receives that part. It returns true if no target acknowledged some part.
+// fails to acknowledge a part, one spare receives that part. It returns the targets that missed any part, sorted.
 //
 // No node receives a part twice. A request that timed out may have been stored, and a retry would add its rows
 // again. An additional copy on a spare is harmless, because readers count only one copy of a source's rows.
-func sendInParts(batch *Batch, nodes map[shardrpc.NodeID]shardrpc.Node, targets, spares []shardrpc.NodeID) (missedAllTargets bool) {
-	if batch.isEmpty() {
-		return false
+func sendInParts(batch *Batch, nodes map[shardrpc.NodeID]shardrpc.Node, targets, spares []shardrpc.NodeID) (missed []shardrpc.NodeID) {
+	for _, request := range batch.encodeRequests() {
+		failed := sendToNodes(request, nodes, targets)
+		sendToNodes(request, nodes, spares[:min(len(failed), len(spares))])
+		missed = append(missed, failed...)
 	}
-	request := encodeMessage(request{Write: batch})
-	if len(request) > shardrpc.MaxSalesHistoryRequestSize && batch.itemCount() > 1 {
-		first, second := batch.halves()
-		firstMissed := sendInParts(first, nodes, targets, spares)
-		secondMissed := sendInParts(second, nodes, targets, spares)
-		return firstMissed || secondMissed
+	slices.Sort(missed)
+	return slices.Compact(missed)
+}
+
+// encodeRequests returns the requests that write the batch, in their order. An empty batch needs none.
+func (b *Batch) encodeRequests() [][]byte {
+	if b.isEmpty() {
+		return nil
 	}
-	failed := sendToNodes(request, nodes, targets)
-	if failed > 0 {
-		sendToNodes(request, nodes, spares[:min(failed, len(spares))])
+	whole := encodeMessage(request{Write: b})
+	if len(whole) <= shardrpc.MaxSalesHistoryRequestSize || b.itemCount() <= 1 {
+		return [][]byte{whole}
 	}
-	return failed == len(targets)
+	first, second := b.halves()
+	return append(first.encodeRequests(), second.encodeRequests()...)
 }
 
 // halves splits a batch of at least two items. SKU lists come before audit records, so that a reader does not see a
@@ -91,20 +119,21 @@ func (b *Batch) halves() (first, second *Batch) {
 	return first, second
 }
 
-// sendToNodes sends a request to the targets in parallel. It returns how many did not acknowledge it within
+// sendToNodes sends a request to the targets in parallel. It returns those that did not acknowledge it within
 // requestTimeout.
-func sendToNodes(request []byte, nodes map[shardrpc.NodeID]shardrpc.Node, targets []shardrpc.NodeID) int {
+func sendToNodes(request []byte, nodes map[shardrpc.NodeID]shardrpc.Node, targets []shardrpc.NodeID) (failed []shardrpc.NodeID) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	var failed atomic.Int64
+	errs := make([]error, len(targets))
 	var sending sync.WaitGroup
-	for _, id := range targets {
-		sending.Go(func() {
-			if _, err := nodes[id].CallSalesHistory(ctx, request); err != nil {
-				failed.Add(1)
-			}
-		})
+	for i, id := range targets {
+		sending.Go(func() { _, errs[i] = nodes[id].CallSalesHistory(ctx, request) })
 	}
 	sending.Wait()
-	return int(failed.Load())
+	for i, id := range targets {
+		if errs[i] != nil {
+			failed = append(failed, id)
+		}
+	}
+	return failed
 }

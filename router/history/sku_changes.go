@@ -33,6 +33,7 @@ type SKUChange struct {
 	Before         json.RawMessage `json:"b,omitempty"`
 	After          json.RawMessage `json:"a,omitempty"`
 	OutcomeUnknown bool            `json:"u,omitzero"` // The command for the SKU timed out, and may not have been applied.
+	IsReplay       bool            `json:"r,omitzero"` // An earlier request had already made the change.
 }
 
 // SKULookup is what the SKU list of a record says about the SKU of a query.

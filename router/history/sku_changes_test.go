@@ -39,6 +39,11 @@ func recorderForStores(stores ...*smallStore) *Recorder {
 	return NewRecorder(Config{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes }})
 }
 
+// batchWithRecord returns the batch that stores a record and its SKU list.
+func batchWithRecord(record AuditRecord, changes ...SKUChange) *Batch {
+	return &Batch{AuditRecords: []AuditRecord{record}, SKUListParts: splitSKUList(&record, changes)}
+}
+
 func queryOfSKU(sku string, limit int) AuditQuery {
 	return AuditQuery{Before: AuditCursorAt((saleStart + week) * 1000), SKU: sku, Limit: limit}
 }
@@ -50,9 +55,8 @@ func TestSKUListOfManyRequests(t *testing.T) {
 	changes := append(changesOfEvenSKUs(skus),
 		SKUChange{SKU: "sku-000000", After: json.RawMessage(`{"on_hand":7}`)},
 		SKUChange{SKU: "sku-000004", After: fmt.Appendf(nil, `{"metadata":%q}`, strings.Repeat("x", 1<<17))})
-	r.AddAuditRecord(largeChange(1), changes...)
-	batch := r.takeBatch()
-	r.sendBatch(batch)
+	<-r.AddAuditRecord(largeChange(1), changes...).settled
+	batch := batchWithRecord(largeChange(1), changes...)
 
 	changed := map[string]bool{"a": false, "z": false, "sku-039998": true, "sku-039999": false}
 	size := 0
@@ -80,8 +84,7 @@ func TestSKUListOfManyRequests(t *testing.T) {
 func TestSKUListIsStoredBesideBufferedRows(t *testing.T) {
 	s := openSmallStore(t)
 	r := recorderForStores(s)
-	r.AddAuditRecord(largeChange(1), SKUChange{SKU: "hat"})
-	batch := r.takeBatch()
+	batch := batchWithRecord(largeChange(1), SKUChange{SKU: "hat"})
 	batch.Series = batchWithSKUs(largeCatalogSeriesThreshold + 1).Series
 	if err := s.receiveBatch(batch); err != nil {
 		t.Fatal(err)
@@ -97,12 +100,12 @@ func TestSKUListIsStoredBesideBufferedRows(t *testing.T) {
 func TestNodeWithoutSKUListsIsOverruled(t *testing.T) {
 	old, current := openSmallStore(t), openSmallStore(t)
 	r := recorderForStores(old, current)
-	r.AddAuditRecord(largeChange(1)) // No node has the list of this record.
-	r.AddAuditRecord(largeChange(2), SKUChange{SKU: "hat"})
-	for at := range int64(2 * minAuditPageForSKU) {
-		r.AddAuditRecord(largeChange(3+at), SKUChange{SKU: "cup"})
+	batch := batchWithRecord(largeChange(1)) // No node has the list of this record.
+	for at, sku := range slices.Concat([]string{"hat"}, slices.Repeat([]string{"cup"}, 2*minAuditPageForSKU)) {
+		next := batchWithRecord(largeChange(int64(2+at)), SKUChange{SKU: sku})
+		batch.AuditRecords = append(batch.AuditRecords, next.AuditRecords...)
+		batch.SKUListParts = append(batch.SKUListParts, next.SKUListParts...)
 	}
-	batch := r.takeBatch()
 	err := errors.Join(old.WriteBatch(&Batch{AuditRecords: batch.AuditRecords}, nil), current.WriteBatch(batch, nil))
 	if err != nil {
 		t.Fatal(err)
@@ -124,8 +127,8 @@ func TestSKUListsStayWithinTheFileLimit(t *testing.T) {
 	r := recorderForStores(s)
 	changes := changesOfEvenSKUs(4000)
 	for i := range int64(imports) {
-		r.AddAuditRecord(largeChange((saleStart+i)*1000), changes...)
-		if err := errors.Join(s.WriteBatch(r.takeBatch(), nil), s.EnforceRetention(time.Unix(saleStart+i, 0))); err != nil {
+		batch := batchWithRecord(largeChange((saleStart+i)*1000), changes...)
+		if err := errors.Join(s.WriteBatch(batch, nil), s.EnforceRetention(time.Unix(saleStart+i, 0))); err != nil {
 			t.Fatal(err)
 		}
 	}

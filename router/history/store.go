@@ -262,6 +262,7 @@ func (s *Store) WriteBatch(batch *Batch, progress map[string]*shardProgress) err
 		if err := putRows(tx, batch.Series); err != nil {
 			return err
 		}
+		s.recentErasures.applyTo(batch.AuditRecords) // Within the transaction, so that no erasure can come between.
 		if err := putAuditRecords(tx, batch.AuditRecords); err != nil {
 			return err
 		}

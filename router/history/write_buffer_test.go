@@ -20,8 +20,9 @@ func sendCatalogCounts(t *testing.T, s *Store, skus int) {
 		r.CountResponse(fmt.Sprint("c-", i), codeOK, time.Unix(60, 0))
 		r.CountResponse(fmt.Sprint("c-", i), CodeInsufficientStock, time.Unix(60, 0))
 	}
-	r.AddAuditRecord(AuditRecord{ID: "x"})
-	if _, err := s.HandleRequest(t.Context(), encodeMessage(request{Write: r.takeBatch()})); err != nil {
+	batch := r.takeBatch()
+	batch.AuditRecords = []AuditRecord{{ID: "x"}} // Earlier releases send both together.
+	if _, err := s.HandleRequest(t.Context(), encodeMessage(request{Write: batch})); err != nil {
 		t.Fatal(err)
 	}
 }

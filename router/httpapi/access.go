@@ -291,14 +291,15 @@ func (c *call) rejectUnauthorizedActions(items []api.Action) {
 
 // authorizeCheckedAction decides on an action, given the result of Router.CheckSKUPrefix for its reservation.
 //
-// A sale from before format 4 leaves no record once it is purged. For a return of such a sale, only the lines of the
-// request are checked.
+// A sale leaves no record after the return window, or after the retention period if it is from before format 4. A
+// shipment or a return of such a sale changes only the SKUs in the lines of the request, so only those are checked.
 func (p principal) authorizeCheckedAction(a *api.Action, result error) error {
 	rejection, _ := errors.AsType[*router.Rejection](result)
+	isPurged := rejection != nil && rejection.Code == allocator.CodeReservationNotFound
 	switch {
 	case result == nil && (a.Op == api.ActionChange || a.Op == api.ActionExchange) && len(a.Lines) > 0:
 		return p.authorizeLines("", a.Lines)
-	case rejection != nil && rejection.Code == allocator.CodeReservationNotFound && a.Op == api.ActionReturn && len(a.Lines) > 0:
+	case isPurged && (a.Op == api.ActionReturn || a.Op == api.ActionShip) && len(a.Lines) > 0:
 		return p.authorizeLines("", a.Lines)
 	case errors.Is(result, router.ErrOutsidePrefix):
 		return p.outsidePrefixError()

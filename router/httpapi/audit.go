@@ -1,28 +1,26 @@
 package httpapi
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
-	"slices"
-	"strconv"
 	"time"
 
 	"stockade/internal/trace"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/policy"
-	"stockade/shard/cluster/clusterconfig"
-	"stockade/shard/shardrpc"
+	"stockade/router/history"
+	"stockade/router/httpapi/audittext"
+	"stockade/router/httpapi/problems"
 )
 
-// This file logs administrative requests. A request that needs the stock, staff or admin role writes one log line
-// after its response, unless it was rejected. The route names the state to compare before and after the request, so
-// handlers do not log anything themselves. A denied request is logged too, at most once per hour for each client.
+// This file records administrative requests, which are those that need the stock, staff or admin role. A request that
+// may have changed something is stored in the audit log after the change and before the response. Every request that was
+// not rejected also writes one log line when it ends. A denied request is logged at most once per hour for each client.
 
 // requestRecord collects the data about a request that the log, the metrics, the sales history and the trace need
 // when the request ends.
@@ -34,34 +32,108 @@ type requestRecord struct {
 	purchaseTokenSKU string              // purchaseTokenSKU is set only for a valid request for the purchase token of a SKU.
 	batchSize        int                 // batchSize is set only for a batch whose items have been read.
 
-	// These are the results of route.readAuditState. They are nil if the object does not exist.
-	stateBefore, stateAfter any
-	auditDetail             any // The handler sets it to data that the two states do not show.
+	// The handler of an administrative request sets the following fields before it responds.
+	before, after any  // The old and new values that this request has changed, as JSON objects. See audit_values.go.
+	auditDetail   any  // The data that those values do not show.
+	isReplay      bool // The change had already been made, so this request changed nothing.
+	hadNoEffect   bool // The request changed nothing, and needs no entry in the audit log.
 }
 
-// recordStateBeforeAndAfter runs change, and records the route's state before it and, if it succeeds, after it.
-func (c *call) recordStateBeforeAndAfter(change func() error) error {
-	c.record.stateBefore = c.readAuditState()
-	err := change()
-	if err == nil {
-		c.record.stateAfter = c.readAuditState()
+// beginAudit makes the response wait for the request's entry in the audit log. It returns an error if the process is
+// about to close the connections that the entry needs.
+func (c *call) beginAudit() error {
+	end, ok := c.History.BeginChange()
+	if !ok {
+		return &problems.Error{
+			Code:   problems.NotReady,
+			Detail: "nothing was changed, because this process is shutting down: send the request to another node or router",
+		}
 	}
-	return err
-}
-
-// readAuditState returns the state of the object that the route changes. It returns nil if the object does not
-// exist or cannot be read in time, because a failed read must not prevent the change.
-func (c *call) readAuditState() any {
-	ctx, cancel := context.WithTimeout(c.ctx, c.readBackTimeout())
-	defer cancel()
-	if state, err := c.route.readAuditState(ctx, c); err == nil {
-		return state
+	c.ctx = router.WithConfigChangeObserver(c.ctx, c.noteConfigChange)
+	c.onOutcome = func(status int) {
+		defer end()
+		if c.belongsInAuditLog(status) {
+			c.storeInAuditLog(status)
+		}
 	}
 	return nil
 }
 
-// logForAudit writes the log line and the audit log entry for a finished request, if the request needs them.
-func (c *call) logForAudit() {
+// belongsInAuditLog reports whether the request has changed something, or may have done so because its outcome is
+// unknown. A replay is included, because the process that handled the first attempt may have failed.
+func (c *call) belongsInAuditLog(status int) bool {
+	if detail, ok := c.record.auditDetail.(skuChanger); ok && len(detail.skuChanges()) == 0 {
+		return false
+	}
+	mayBeApplied := status/100 == 2 || status == http.StatusGatewayTimeout
+	return mayBeApplied && !c.record.hadNoEffect && !c.boolParam("dry_run")
+}
+
+// storeInAuditLog adds the request to the audit log, and waits for the nodes within the request's deadline.
+func (c *call) storeInAuditLog(status int) {
+	target := make(map[string]string)
+	for i, name := range c.route.pathParams {
+		target[name] = c.pathArgs[i]
+	}
+	var changes []history.SKUChange
+	if detail, ok := c.record.auditDetail.(skuChanger); ok {
+		changes = detail.skuChanges()
+	}
+	// If the outcome is unknown, attemptKey identifies the attempts of the same request.
+	attemptKey := ""
+	if status == http.StatusGatewayTimeout {
+		attemptKey = fmt.Sprint(c.operationName(), target, cmp.Or(c.idempotencyKey, c.requestID()))
+	}
+	write := c.History.AddAuditRecord(history.AuditRecord{
+		ID:                       c.requestID(),
+		At:                       c.record.startedAt.UnixMilli(),
+		Op:                       c.operationName(),
+		Target:                   target,
+		Actor:                    c.clientName(),
+		Before:                   jsonOrNil(c.record.before),
+		After:                    jsonOrNil(c.record.after),
+		Detail:                   c.record.encodeDetail(),
+		UnknownOutcomeAttemptKey: attemptKey,
+	}, changes...)
+
+	ctx := context.WithoutCancel(c.ctx) // An error is written after the handler has canceled its context.
+	if deadline, ok := c.ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline)
+		defer cancel()
+	}
+	write.Wait(ctx)
+}
+
+// encodeDetail returns the detail as a JSON object, or nil. The detail also has the mark of a replay, because the nodes of
+// earlier releases drop any other field of a record that they do not know.
+func (r *requestRecord) encodeDetail() json.RawMessage {
+	changer, changesSKUs := r.auditDetail.(skuChanger)
+	isReplay := r.isReplay || changesSKUs && changer.hasOnlyReplays()
+	if !isReplay {
+		return jsonOrNil(r.auditDetail)
+	}
+	fields := jsonFields(r.auditDetail)
+	fields[audittext.ReplayMark] = json.RawMessage("true")
+	return jsonOrNil(sortedJSONObject(fields))
+}
+
+// markReplay marks the response as the replay of an earlier attempt. Without an idempotency key, that attempt was the
+// router's own, whose result was lost, so the request has still made the change itself.
+func (c *call) markReplay() {
+	c.setHeader(headerReplayed, "true")
+	c.record.isReplay = c.idempotencyKey != ""
+}
+
+// noteNoEffect records that the requested state was already in effect. With an idempotency key, the request may be the
+// retry of one whose process failed before it stored the entry, so it counts as a replay.
+func (c *call) noteNoEffect() {
+	c.record.isReplay = c.idempotencyKey != ""
+	c.record.hadNoEffect = !c.record.isReplay
+}
+
+// logIfAdministrative writes the log line for a finished request, if the request needs one.
+func (c *call) logIfAdministrative() {
 	if c.status == http.StatusUnauthorized || c.status == http.StatusForbidden {
 		if c.deniedClients.ShouldLog(c.clientAddress() + " " + c.clientName()) {
 			c.logRequest("request denied; further denials for this client are counted but not logged")
@@ -71,25 +143,8 @@ func (c *call) logForAudit() {
 	if c.route == nil || !c.route.isAdministrative() || c.status/100 == 4 {
 		return
 	}
-	before, after := differingFields(c.record.stateBefore, c.record.stateAfter)
-	_, isSKU := c.record.stateAfter.(skuState)
-	_, isSales := c.record.stateAfter.(salesState)
-	hadNoEffect := (isSKU || isSales) && before == nil && after == nil && c.record.auditDetail == nil
-	if c.belongsInAuditLog() && !hadNoEffect {
-		c.appendToAuditLog(before, after)
-	}
-	c.logRequest("administration",
-		jsonLogAttr("before", before), jsonLogAttr("after", after), jsonLogAttr("detail", c.record.auditDetail))
-}
-
-// belongsInAuditLog reports whether the request has changed something, or may have done so because its outcome is
-// unknown. A backup changes nothing, but is included too.
-func (c *call) belongsInAuditLog() bool {
-	mayBeApplied := c.status/100 == 2 || c.status == http.StatusGatewayTimeout
-	if detail, ok := c.record.auditDetail.(skuChanger); ok && len(detail.skuChanges()) == 0 {
-		return false
-	}
-	return mayBeApplied && (c.route.method != http.MethodGet || c.route.op == opBackup) && !c.boolParam("dry_run")
+	c.logRequest("administration", jsonLogAttr("before", jsonOrNil(c.record.before)),
+		jsonLogAttr("after", jsonOrNil(c.record.after)), jsonLogAttr("detail", c.record.encodeDetail()))
 }
 
 // logRequest writes a log line that identifies the request and its client.
@@ -131,116 +186,10 @@ func (c *call) clientAddress() string {
 	return cmp.Or(host, c.head.RemoteAddr)
 }
 
-// jsonLogAttr returns a log attribute that contains document as JSON. The log omits the attribute if document is
-// nil.
-func jsonLogAttr(name string, document any) slog.Attr {
+// jsonLogAttr returns a log attribute that contains a JSON document. The log omits the attribute if document is nil.
+func jsonLogAttr(name string, document json.RawMessage) slog.Attr {
 	if document == nil {
 		return slog.Attr{} // slog ignores an empty attribute.
 	}
-	return slog.Any(name, json.RawMessage(appendJSON(nil, document)))
-}
-
-// differingFields returns the old and the new values of the JSON fields that differ between two documents. If one
-// document is nil, it returns all fields of the other.
-func differingFields(before, after any) (oldFields, newFields any) {
-	var fields [2]map[string]json.RawMessage
-	for i, document := range []any{before, after} {
-		if document != nil {
-			_ = json.Unmarshal(appendJSON(nil, document), &fields[i]) // Every state is a JSON object.
-		}
-	}
-	for name, value := range fields[0] {
-		if bytes.Equal(value, fields[1][name]) {
-			delete(fields[0], name)
-			delete(fields[1], name)
-		}
-	}
-	return sortedJSONObject(fields[0]), sortedJSONObject(fields[1])
-}
-
-// sortedJSONObject encodes the fields in the order of their names, so that log lines can be compared. It returns
-// nil if there are no fields.
-func sortedJSONObject(fields map[string]json.RawMessage) any {
-	if len(fields) == 0 {
-		return nil
-	}
-	text, _ := json.Marshal(fields) // The values are valid JSON.
-	return json.RawMessage(text)
-}
-
-// The rest of this file contains the functions for route.readAuditState.
-
-// skuState is the part of a SKU that administrators change. Reservations and confirmations do not affect it.
-type skuState struct {
-	OnHand      int64  `json:"on_hand"`
-	Paused      bool   `json:"paused"`
-	Version     uint64 `json:"version"`
-	SafetyStock int64  `json:"safety_stock"`
-	api.Policy
-	Tracked    *bool           `json:"tracked,omitzero"`
-	Components []api.Component `json:"components,omitempty"`
-	Metadata   json.RawMessage `json:"metadata,omitempty"`
-}
-
-func stateOfSKU(ctx context.Context, c *call) (any, error) {
-	at, err := c.Router.ReadAtAnchor(ctx, c.pathArgs[0])
-	p := &at.Policy
-	components, metadata := router.ComponentsAndMetadata(&at)
-	var onHand int64
-	if !p.Untracked {
-		onHand = int64(max(0, at.NetInflow()-at.ShippedElsewhere-at.NotInWarehouse))
-	}
-	return skuState{
-		OnHand:      onHand,
-		Paused:      p.Paused,
-		Version:     p.PublicVersion(),
-		SafetyStock: int64(p.SafetyStock),
-		Policy:      policy.Document(p),
-		Tracked:     router.TrackedField(p),
-		Components:  components,
-		Metadata:    metadata,
-	}, err
-}
-
-func stateOfBuyer(ctx context.Context, c *call) (any, error) {
-	return c.Router.ReadOrResetBuyerUsage(ctx, c.pathArgs[0], c.pathArgs[1], false)
-}
-
-func stateOfReservation(ctx context.Context, c *call) (any, error) {
-	r, err := c.Router.Reservation(ctx, c.pathArgs[1])
-	return router.ReservationDocument(c.idSalt, &r), err
-}
-
-func stateOfToken(_ context.Context, c *call) (any, error) {
-	tokens := c.Router.ClusterConfig().Tokens
-	i := slices.IndexFunc(tokens, func(t clusterconfig.Token) bool { return t.Name == c.pathArgs[0] })
-	if i < 0 {
-		return nil, nil
-	}
-	return toAPIToken(&tokens[i]), nil
-}
-
-func stateOfNode(_ context.Context, c *call) (any, error) {
-	m, ok := c.Router.ClusterConfig().Member(shardrpc.NodeID(c.pathArgs[0]))
-	if !ok {
-		return nil, nil
-	}
-	return map[string]string{"state": cmp.Or(string(m.State), "serving")}, nil
-}
-
-func stateOfActiveShards(_ context.Context, c *call) (any, error) {
-	return map[string]int{"shards": c.Router.ClusterConfig().ActiveShards()}, nil
-}
-
-func stateOfFormat(_ context.Context, c *call) (any, error) {
-	return map[string]int{"format": int(c.Router.ClusterConfig().Format)}, nil
-}
-
-func stateOfShardLeader(_ context.Context, c *call) (any, error) {
-	hosts := c.Router.ClusterConfig().Hosts
-	shard, _ := strconv.Atoi(c.pathArgs[0]) // The parameter is a valid number, but the shard may not exist.
-	if shard >= len(hosts) {
-		return nil, nil
-	}
-	return map[string]string{"leader": hosts[shard][0]}, nil
+	return slog.Any(name, document)
 }

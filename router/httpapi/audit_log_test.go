@@ -25,9 +25,8 @@ func (k historyNode) CallSalesHistory(ctx context.Context, question []byte) ([]b
 	return k.HandleRequest(ctx, question)
 }
 
-// enableAuditLog gives the admin port an audit log. The returned function waits until all entries so far are
-// stored.
-func (h *harness) enableAuditLog() (flush func()) {
+// enableAuditLog gives the admin port an audit log.
+func (h *harness) enableAuditLog() {
 	store, err := history.OpenStore(h.t.TempDir(), h.admin.(*portHandler).Log)
 	if err != nil {
 		h.t.Fatal(err)
@@ -37,16 +36,13 @@ func (h *harness) enableAuditLog() (flush func()) {
 		return map[shardrpc.NodeID]shardrpc.Node{"n1": historyNode{Store: store}}
 	}})
 	h.admin.(*portHandler).History = r
-	stop := make(chan struct{})
-	close(stop)
-	return func() { r.Run(stop) }
 }
 
 // TestAuditLogHasOnlyChanges checks that the audit log omits reads, dry runs, rejected requests and requests
 // without effect. Paging must return each entry once.
 func TestAuditLogHasOnlyChanges(t *testing.T) {
 	h := newHarness(t)
-	flushAuditLog := h.enableAuditLog()
+	h.enableAuditLog()
 	// The request ID orders the entries of one millisecond.
 	h.do("POST", "/v1/skus/demo/pause", "", "Request-Id: 1").wantStatus(http.StatusOK)
 	h.do("POST", "/v1/skus/demo/pause", "").wantStatus(http.StatusOK) // The SKU is already paused.
@@ -60,7 +56,6 @@ func TestAuditLogHasOnlyChanges(t *testing.T) {
 	h.injectedErr = nil
 	h.do("POST", "/v1/skus/demo/resume", "", "Request-Id: 2").wantStatus(http.StatusOK)
 
-	flushAuditLog()
 	var ops []string
 	for cursor := ""; len(ops) < 9; {
 		var page api.Notes
@@ -83,7 +78,7 @@ func TestAuditLogHasOnlyChanges(t *testing.T) {
 // as unknown. A later successful attempt gets its own entry.
 func TestAuditLogWithUnknownOutcomes(t *testing.T) {
 	h := newHarness(t)
-	flushAuditLog := h.enableAuditLog()
+	h.enableAuditLog()
 	request := 0
 	restock := func(key string, err error) {
 		h.injectedErr = err
@@ -95,7 +90,6 @@ func TestAuditLogWithUnknownOutcomes(t *testing.T) {
 	}
 	restock("a", &router.Rejection{Code: allocator.CodeQuantityLimitExceeded})
 	restock("b", nil)
-	flushAuditLog()
 	var page api.Notes
 	h.do("GET", "/v1/diary", "").wantStatus(http.StatusOK).decode(&page)
 	got := ""
@@ -111,7 +105,7 @@ func TestAuditLogWithUnknownOutcomes(t *testing.T) {
 // SKUs.
 func TestAuditLogFilteredBySKU(t *testing.T) {
 	h := newHarness(t)
-	flushAuditLog := h.enableAuditLog()
+	h.enableAuditLog()
 	many := "sku,on_hand\n"
 	for i := range maxLoggedSKUs + 1 {
 		many += fmt.Sprintf("s%03d,1\n", i)
@@ -122,7 +116,6 @@ func TestAuditLogFilteredBySKU(t *testing.T) {
 	} {
 		h.do("POST", r[0], r[1], fmt.Sprint("Request-Id: ", i)).wantStatus(http.StatusOK)
 	}
-	flushAuditLog()
 	for sku, want := range map[string]string{"hat": "210", "cup": "0", "demo": "2", "s000": "3", "s100": "3", "s101": ""} {
 		var page api.Notes
 		h.do("GET", "/v1/diary?sku="+sku, "").wantStatus(http.StatusOK).decode(&page)
@@ -139,7 +132,7 @@ func TestAuditLogFilteredBySKU(t *testing.T) {
 // TestAuditLogOfSKUOmitsRejectedSKUs applies and undoes a bulk change that rejects a SKU beyond the named ones.
 func TestAuditLogOfSKUOmitsRejectedSKUs(t *testing.T) {
 	h := newHarness(t)
-	flushAuditLog := h.enableAuditLog()
+	h.enableAuditLog()
 	file := "sku,on_hand\nsz-empty,0\n"
 	for i := range maxLoggedSKUs + 1 {
 		file += fmt.Sprintf("s%03d,5\n", i)
@@ -147,7 +140,6 @@ func TestAuditLogOfSKUOmitsRejectedSKUs(t *testing.T) {
 	h.do("POST", "/v1/skus/import", file, "Request-Id: 1").wantStatus(http.StatusOK)
 	h.postBulk("", `{"prefix":"s","delta":-1}`, "Idempotency-Key: k", "Request-Id: 2")
 	h.postBulk("/undo", `{"id":"k"}`, "Request-Id: 3")
-	flushAuditLog()
 	for sku, want := range map[string]string{"s100": "3 2(1 rejected) 1 ", "sz-empty": "1 ", "demo": ""} {
 		var page api.Notes
 		h.do("GET", "/v1/diary?sku="+sku, "").wantStatus(http.StatusOK).decode(&page)
@@ -176,10 +168,9 @@ func TestAuditLogOmitsRejectedCounts(t *testing.T) {
 		reusedKey  = `{"sku":"cup","idempotency_key":"k","counted":3,"booked":5}`
 	)
 	h.do("POST", "/v1/counts/batch", `{"counts":[`+countOfCup+`]}`).wantStatus(http.StatusOK)
-	flushAuditLog := h.enableAuditLog()
+	h.enableAuditLog()
 	h.do("POST", "/v1/counts/batch", `{"counts":[`+reusedKey+`,`+countOfHat+`]}`).wantStatus(http.StatusOK)
 	h.do("POST", "/v1/counts/batch", `{"counts":[`+reusedKey+`]}`).wantStatus(http.StatusOK)
-	flushAuditLog()
 
 	const detail = `{"counts":2,"refused":1,"skus":["hat"]}`
 	for query, want := range map[string]string{"": detail, "?sku=hat": `{"on_hand":4}` + detail, "?sku=cup": ""} {
@@ -204,13 +195,14 @@ func TestImportedRowsKeepTheirValues(t *testing.T) {
 		{SKU: "same", Outcome: api.ImportSame},
 		{SKU: "rejected", Outcome: api.ImportRefused},
 	} {
-		changed.addImportResult(&row)
+		changed.addImportResult(&row, false)
 	}
+	changed.addImportResult(&api.ImportResult{SKU: "restocked meanwhile", Outcome: api.ImportChanged, Before: 5, After: 9}, true)
 	var got []string
 	for _, change := range changed.changes {
 		got = append(got, fmt.Sprintf("%s: %s -> %s", change.SKU, change.Before, change.After))
 	}
-	want := []string{`new:  -> {"on_hand":0}`, `counted: {"on_hand":5} -> {"on_hand":0}`, `limited:  -> {"max_per_buyer":2}`}
+	want := []string{`new:  -> {"on_hand":0}`, `counted: {"on_hand":5} -> {"on_hand":0}`, `limited:  -> {"max_per_buyer":2}`, "restocked meanwhile:  -> "}
 	if !slices.Equal(got, want) {
 		t.Errorf("got the changes %q, want %q", got, want)
 	}

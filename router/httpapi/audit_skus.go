@@ -18,14 +18,28 @@ type changedSKUs struct {
 	SKUs                []string `json:"skus,omitempty"`
 	UnlistedCount       int      `json:"more_skus,omitzero"`
 	UnknownOutcomeCount int      `json:"outcome_unknown,omitzero"` // The SKUs that may or may not have been changed.
+	ReplayCount         int      `json:"replayed_skus,omitzero"`   // The SKUs that an earlier request had changed.
 
 	changes []history.SKUChange
 }
 
 // skuChanger is an audit detail that embeds changedSKUs.
-type skuChanger interface{ skuChanges() []history.SKUChange }
+type skuChanger interface {
+	skuChanges() []history.SKUChange
+	hasOnlyReplays() bool
+}
 
 func (s *changedSKUs) skuChanges() []history.SKUChange { return s.changes }
+
+func (s *changedSKUs) hasOnlyReplays() bool {
+	return s.ReplayCount > 0 && s.ReplayCount == len(s.changes)
+}
+
+// markLastAsReplay records that an earlier request had made the change that was added last.
+func (s *changedSKUs) markLastAsReplay() {
+	s.changes[len(s.changes)-1].IsReplay = true
+	s.ReplayCount++
+}
 
 // add records that a SKU was changed, for a request whose detail says how.
 func (s *changedSKUs) add(sku string) { s.addWithValues(sku, nil, nil) }
@@ -52,27 +66,29 @@ func (s *changedSKUs) record(change history.SKUChange) {
 }
 
 // addImportResult records the SKU of an imported row, if the row has created or changed it, or may have.
-func (s *changedSKUs) addImportResult(row *api.ImportResult) {
+// hasStockMoved says that the row's stock levels include another caller's change.
+func (s *changedSKUs) addImportResult(row *api.ImportResult, hasStockMoved bool) {
 	switch {
 	case row.Outcome == api.ImportCreated || row.Outcome == api.ImportChanged || row.PartlyApplied:
-		s.addImportedValues(row)
+		s.addImportedValues(row, hasStockMoved)
 	case row.Problem != nil && row.Problem.Code == problems.UnknownOutcome:
 		s.addWithUnknownOutcome(row.SKU)
 	}
 }
 
 // addImportedValues records the values that an imported row has changed.
-func (s *changedSKUs) addImportedValues(row *api.ImportResult) {
+func (s *changedSKUs) addImportedValues(row *api.ImportResult, hasStockMoved bool) {
 	after := make(map[string]json.RawMessage)
 	if row.Rules != "" {
 		_ = json.Unmarshal([]byte(row.Rules), &after) // The import has built this object.
 	}
-	if row.Outcome == api.ImportCreated || row.Before != row.After {
+	changesStock := row.Outcome != api.ImportCreated && row.Before != row.After && !hasStockMoved
+	if row.Outcome == api.ImportCreated || changesStock {
 		after["on_hand"] = strconv.AppendInt(nil, row.After, 10)
 	}
 	var before any
-	if row.Outcome != api.ImportCreated && row.Before != row.After {
-		before = map[string]int64{"on_hand": row.Before}
+	if changesStock {
+		before = onHandValue(row.Before)
 	}
 	s.addWithValues(row.SKU, before, sortedJSONObject(after))
 }

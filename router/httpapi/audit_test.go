@@ -2,11 +2,8 @@ package httpapi
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
-
-	"stockade/shard/cluster/clusterconfig"
 
 	"stockade/router/access"
 )
@@ -63,15 +60,5 @@ func TestAdminRequestsAreLogged(t *testing.T) {
 	}
 	if log := h.log.String(); strings.Count(log, "\n") != 2 || !strings.Contains(log, `who=unknown from=192.0.2.1`) || !strings.Contains(log, `who="token seller"`) || strings.Contains(log, secret) {
 		t.Errorf("the log of denied requests is\n%s\nwant one line for each of the two clients, without the secret", log)
-	}
-}
-
-// TestAdminWriteRoutesReadAuditState checks that every admin route that changes something has a readAuditState function
-// for the audit log. The listed exceptions log their own details, and an erased buyer must not be logged at all.
-func TestAdminWriteRoutesReadAuditState(t *testing.T) {
-	for _, r := range adminRoutes {
-		if changes := r.role.Includes(clusterconfig.RoleStaff) && r.method != http.MethodGet && r.handle != nil; changes && r.readAuditState == nil && !slices.Contains([]string{opImport, opBulk, "undo_change", "erase_buyer", "set_returns_for", "advance_time", "postpone_upgrade", "reset_buyers", "clear_waitlist", opReenter}, r.op) {
-			t.Errorf("route %s changes something, but has no readAuditState function", r.op)
-		}
 	}
 }

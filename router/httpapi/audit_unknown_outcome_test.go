@@ -29,7 +29,7 @@ func TestAuditLogListsSKUWithUnknownOutcome(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				h := newHarness(t)
-				flushAuditLog := h.enableAuditLog()
+				h.enableAuditLog()
 				nextFault := fakeshards.LostResponse
 				h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
 					if allocator.CommandKind(p.Command) != allocator.KindRestock {
@@ -45,7 +45,6 @@ func TestAuditLogListsSKUWithUnknownOutcome(t *testing.T) {
 				}
 				h.wantMug("after the request", 15, false, 0)
 
-				flushAuditLog()
 				var log api.Notes
 				h.do("GET", "/v1/diary?sku=mug", "").wantStatus(http.StatusOK).decode(&log)
 				if len(log.Data) != 1 {

@@ -123,10 +123,13 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 			code = p.Code
 		}
 		switch {
-		case err == nil:
-			detail.addWithValues(items[i].SKU, nil, map[string]int64{"on_hand": result.SKU.OnHand})
-		case code == problems.UnknownOutcome:
+		case err == nil && result.Replayed: // The result has the current stock, not that of the count.
 			detail.add(items[i].SKU)
+			detail.markLastAsReplay()
+		case err == nil:
+			detail.addWithValues(items[i].SKU, nil, onHandValue(result.SKU.OnHand))
+		case code == problems.UnknownOutcome:
+			detail.addWithUnknownOutcome(items[i].SKU)
 		default:
 			detail.Rejected++
 		}

@@ -31,6 +31,7 @@ type batchResponse struct {
 	mu          sync.Mutex // It guards the following fields while outcomes arrive.
 	largeBytes  int        // The total size of the encoded large outcomes.
 	succeeded   int
+	replayed    int // The items among succeeded that an earlier request had applied.
 	internalErr error
 }
 
@@ -100,6 +101,7 @@ func (r *batchResponse) write() error {
 	if r.internalErr != nil { // Log only one error, because a batch can have a thousand items.
 		c.logInternalItemError(r.internalErr)
 	}
+	c.record.isReplay = r.replayed > 0 && r.replayed == r.succeeded
 	c.write(http.StatusOK, jsonType)
 	return nil
 }
@@ -181,7 +183,9 @@ func (r *batchResponse) appendResult(b []byte, index int, truncate bool) ([]byte
 	}
 	if outcome.Err == nil {
 		r.succeeded++
-		if !outcome.Replayed {
+		if outcome.Replayed {
+			r.replayed++
+		} else {
 			c.recordInSalesHistory(request, codeOK, outcome)
 		}
 		return r.appendSuccess(b, outcome, truncate), nil

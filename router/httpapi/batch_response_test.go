@@ -29,14 +29,14 @@ func TestRepeatedRejectionsInBatch(t *testing.T) {
 	)
 	soldOut := []string{oneCap, oneShoe, oneCap, oneCap, twoCaps, oneShoe, cart, cart, oneCap}
 	items := slices.Concat(soldOut, []string{noBuyer, noBuyer})
-	flush := h.enableAuditLog()
+	h.enableAuditLog()
 	data := h.data.(*portHandler)
 	data.History = h.admin.(*portHandler).History
 
 	var got api.BatchAnswer
 	h.do("POST", "/v1/reservations/batch", `{"reservations":[`+strings.Join(items, ",")+`]}`).wantStatus(http.StatusOK).decode(&got)
 
-	flush()
+	h.admin.(*portHandler).History.SendRemaining()
 	var report api.SalesPage
 	h.do("GET", "/v1/sales", "").wantStatus(http.StatusOK).decode(&report)
 	var inHistory int

@@ -39,6 +39,12 @@ func (d *bulkAuditDetail) addChange(sku string, before, after api.MergePatch) {
 	}
 }
 
+// addReplayedChange is addChange for a SKU that an earlier attempt has changed.
+func (d *bulkAuditDetail) addReplayedChange(sku string, before, after api.MergePatch) {
+	d.addChange(sku, before, after)
+	d.markLastAsReplay()
+}
+
 func ignoreChange(string, api.MergePatch, api.MergePatch) {}
 
 // changeSKUsInBulk handles POST /v1/bulk.
@@ -130,7 +136,6 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	}
 	if change.IsFinished() {
 		c.setHeader(headerReplayed, "true")
-		progress.OnChange = ignoreChange // A request that names no SKU is not added to the audit log.
 	}
 	err = change.Apply(ctx, body, skus, progress)
 	result := progress.Finish()
@@ -235,6 +240,7 @@ func (c *call) newBulkProgress(detail *bulkAuditDetail) *bulk.Progress {
 	c.record.auditDetail = detail
 	progress := &bulk.Progress{
 		OnChange:         detail.addChange,
+		OnReplay:         detail.addReplayedChange,
 		OnUnknownOutcome: detail.addWithUnknownOutcome,
 		ListsRejected:    c.boolParam("list_rejected"),
 	}
@@ -284,6 +290,7 @@ func (c *call) clearWriteDeadline() {
 
 // writeBulkResult sends the final result as the last progress line or as the whole response.
 func (c *call) writeBulkResult(result *api.BulkResult) error {
+	c.announceOutcome(http.StatusOK)
 	if c.wantsProgressStream() {
 		c.sendProgressLine(result)
 		return nil

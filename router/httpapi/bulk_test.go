@@ -51,9 +51,9 @@ func (h *harness) undoBulk(change api.BulkResult) [3]int {
 func bulkCounts(r api.BulkResult) [3]int { return [3]int{r.Changed, r.Same, r.Refused} }
 
 // newHarnessWithShirts returns a harness with an audit log and five SKUs whose names start with T.
-func newHarnessWithShirts(t *testing.T) (h *harness, flushAuditLog func()) {
-	h = newHarness(t)
-	flushAuditLog = h.enableAuditLog()
+func newHarnessWithShirts(t *testing.T) *harness {
+	h := newHarness(t)
+	h.enableAuditLog()
 	h.importFile("", `sku,name,qty,Units per buyer,Opens,Ends
 T-1-XL,Grüne Mütze,5,2,,
 T-2-xl,"A ""big"" one",0,,,
@@ -61,12 +61,12 @@ T-3,,1,,2131-01-01T00:00Z,
 T-4,,1,,,2131-01-01T00:00Z
 T-5,,1,3,,
 `)
-	return h, flushAuditLog
+	return h
 }
 
 // TestSelections covers the search and filter parameters, across pages and shards.
 func TestSelections(t *testing.T) {
-	h, _ := newHarnessWithShirts(t)
+	h := newHarnessWithShirts(t)
 	h.do("POST", "/v1/skus/T-4/pause", "").wantStatus(http.StatusOK)
 	h.sellUnits("T-5", 1, "ann")
 	h.do("PUT", "/v1/skus/kit", `{"components":[{"sku":"T-4","quantity":1}]}`).wantStatus(http.StatusCreated)
@@ -87,7 +87,7 @@ func TestSelections(t *testing.T) {
 // TestBulkRules checks that a bulk policy change is one audit log entry, and that its undo restores each SKU's
 // previous value unless that field has been edited since.
 func TestBulkRules(t *testing.T) {
-	h, flushAuditLog := newHarnessWithShirts(t)
+	h := newHarnessWithShirts(t)
 	const limit = `{"prefix":"T","rules":{"max_per_buyer":3}`
 	h.do("POST", "/v1/bulk", limit+`,"expect":4}`).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
 	h.do("POST", "/v1/bulk", `{"all":true,"rules":{"max_per_byer":3}}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
@@ -112,7 +112,6 @@ func TestBulkRules(t *testing.T) {
 	if d := page.Data; d[0].MaxPerBuyer != 2 || d[0].Name != "Grüne Mütze" || d[1].MaxPerBuyer != 0 || d[2].MaxPerBuyer != 7 || d[3].MaxPerBuyer != 0 || d[3].LowAt != 1 || d[4].MaxPerBuyer != 3 {
 		t.Errorf("after the undo, the SKUs are %+v, want their original limits and the later edits", d)
 	}
-	flushAuditLog()
 	var diary api.Notes
 	h.do("GET", "/v1/diary", "").decode(&diary)
 	lines := make(map[string]int)
@@ -126,7 +125,7 @@ func TestBulkRules(t *testing.T) {
 
 // TestBulkDelta checks that a retried stock change is applied once, and that its undo turns sold units into a shortfall.
 func TestBulkDelta(t *testing.T) {
-	h, _ := newHarnessWithShirts(t)
+	h := newHarnessWithShirts(t)
 	const body, key = `{"skus":["T-2-xl","T-4","T-4","none"],"delta":2}`, "Idempotency-Key: truck"
 	h.do("POST", "/v1/bulk", body).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	done := h.postBulk("", body, key)
@@ -143,7 +142,7 @@ func TestBulkDelta(t *testing.T) {
 
 // TestUndoKeepsLaterChanges checks that an undo does not override a later pause, a later count or a re-created SKU.
 func TestUndoKeepsLaterChanges(t *testing.T) {
-	h, _ := newHarnessWithShirts(t)
+	h := newHarnessWithShirts(t)
 	done := h.postBulk("", `{"skus":["T-3","T-4"],"paused":true}`)
 	h.do("POST", "/v1/skus/T-3/resume", "").wantStatus(http.StatusOK)
 	h.do("POST", "/v1/skus/T-3/pause", "").wantStatus(http.StatusOK)
@@ -164,7 +163,7 @@ func TestUndoKeepsLaterChanges(t *testing.T) {
 // TestBulkIdempotencyKey checks that a key identifies one change, which can be retried although it has altered what
 // its filter matches.
 func TestBulkIdempotencyKey(t *testing.T) {
-	h, _ := newHarnessWithShirts(t)
+	h := newHarnessWithShirts(t)
 	const body, key = `{"prefix":"T","filter":"not_limited","expect":3,"rules":{"max_per_buyer":4}}`, "Idempotency-Key: k"
 	done := h.postBulk("", body, key)
 	// The retry must not override this edit.
@@ -181,7 +180,7 @@ func TestBulkIdempotencyKey(t *testing.T) {
 // must leave a SKU paused if it was paused before.
 func TestBulkChangeContinuesAfterDisconnect(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	h, _ := newHarnessWithShirts(t)
+	h := newHarnessWithShirts(t)
 	file := "sku,qty\n"
 	for i := range 1200 {
 		file += fmt.Sprintf("T-%s%d,1\n", strings.Repeat("long", 20), i)
@@ -229,7 +228,7 @@ func TestUndoWithRestrictedToken(t *testing.T) {
 // TestStopSales checks that a stop applies to every SKU by the time of the response, and to SKUs that are created
 // later. Resuming sales must leave paused SKUs paused.
 func TestStopSales(t *testing.T) {
-	h, _ := newHarnessWithShirts(t)
+	h := newHarnessWithShirts(t)
 	h.do("POST", "/v1/skus/T-4/pause", "").wantStatus(http.StatusOK)
 	var s api.Sales
 	if h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK).decode(&s); !s.Stopped || s.EffectiveAt == 0 {
@@ -297,7 +296,7 @@ func TestBulkDelete(t *testing.T) {
 
 // TestEachRejectedSKUHasItsOwnReason also checks the retry, which reads the reasons from the stored job.
 func TestEachRejectedSKUHasItsOwnReason(t *testing.T) {
-	h, _ := newHarnessWithShirts(t)
+	h := newHarnessWithShirts(t)
 	for range 2 {
 		result := h.postBulk("?list_rejected=1", `{"skus":["T-1-XL","T-2-xl","T-3","gone"],"delta":-2}`, jobKey)
 		for i, want := range []string{"T-2-xl has too few available units: 2 needed, 0 available", "T-3 has too few available units: 2 needed, 1 available", "gone does not exist"} {

@@ -83,8 +83,7 @@ func (c *call) release() {
 }
 
 // withBody returns a handler that decodes the request body into a B, validates the request and calls handle. Use
-// struct{} for a body without fields. If the route has readAuditState, the handler also records the state for the audit
-// log.
+// struct{} for a body without fields.
 func withBody[B any](handle func(*call, *B) error) func(*call) error {
 	input.RegisterBodyType(reflect.TypeFor[B]())
 	return func(c *call) error {
@@ -96,9 +95,6 @@ func withBody[B any](handle func(*call, *B) error) func(*call) error {
 		if err := c.validationError(); err != nil {
 			return err
 		}
-		if c.route.readAuditState == nil {
-			return handle(c, body)
-		}
-		return c.recordStateBeforeAndAfter(func() error { return handle(c, body) })
+		return handle(c, body)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"stockade/raftfsm/format"
+	"stockade/router"
 	"stockade/router/access"
 	"stockade/router/api"
 	"stockade/router/diagnose"
@@ -111,7 +112,7 @@ func (c *call) changeCluster(change clusterconfig.Change) error {
 	}
 	pending, err := c.Router.ReadOperations(c.ctx, newlyRemoved)
 	if err != nil {
-		return err
+		return &router.UnknownOutcome{} // Any other error would claim that nothing was changed.
 	}
 	c.writeJSON(http.StatusAccepted, pending)
 	return nil

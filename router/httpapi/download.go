@@ -83,6 +83,7 @@ func (c *call) newDownloadWriter(mediaType, fileName string) *downloadWriter {
 // Write implements io.Writer.
 func (w *downloadWriter) Write(p []byte) (int, error) {
 	if w.c.status == 0 {
+		w.c.announceOutcome(http.StatusOK)
 		w.c.status = http.StatusOK
 		h := w.c.headerWithDefaults()
 		h[headerContentType] = []string{w.mediaType}

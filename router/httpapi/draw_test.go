@@ -345,7 +345,7 @@ func TestInvalidDrawsAreRejected(t *testing.T) {
 
 func TestBulkChangeOfADraw(t *testing.T) {
 	h := newDrawHarness(t)
-	flushAuditLog := h.enableAuditLog()
+	h.enableAuditLog()
 	change := h.postBulk("", `{"prefix":"shoe-","rules":{"draw_seconds":null}}`)
 	if a := h.availabilityOf("shoe-42", "?buyer_id="+h.late); change.Changed != 2 || a.Status != api.SaleOn {
 		t.Errorf("removing the draw returned %+v and left %+v, want two changed SKUs that are on sale", change, a)
@@ -361,7 +361,6 @@ func TestBulkChangeOfADraw(t *testing.T) {
 	if got := h.undoBulk(change); got != [3]int{0, 0, 1} {
 		t.Errorf("the undo changed, kept and rejected %v SKUs, want one rejection", got)
 	}
-	flushAuditLog()
 	if log := string(h.do("GET", "/v1/diary?sku=demo", "").body); !strings.Contains(log, `"draw_seconds":90`) {
 		t.Errorf("the audit log is %s, want the new draw_seconds", log)
 	}

@@ -269,7 +269,7 @@ func exportAuditLog(c *call, timeRange history.Period) error {
 				after := audittext.ParseFields(n.After).String()
 				details := audittext.RequestDetail(&n).String()
 				err := table.WriteRow(timeCell(n.At, zone), audittext.Operation(&n), skus, formatOtherTargets(n.Target),
-					n.Who, before, after, details, describeUncertainty(&n), n.RequestID)
+					n.Who, before, after, details, describeOutcome(&n), n.RequestID)
 				if err != nil {
 					return err
 				}
@@ -294,13 +294,15 @@ func formatOtherTargets(targets map[string]string) string {
 	return strings.Join(parts, ", ")
 }
 
-// describeUncertainty says what is not known about an audit log entry. It returns "" for most entries.
-func describeUncertainty(n *api.Note) string {
+// describeOutcome says why an audit log entry may not stand for a change. It returns "" for most entries.
+func describeOutcome(n *api.Note) string {
 	switch {
 	case n.Unknown:
 		return "Outcome unknown"
 	case n.SKUUncertain:
 		return "May not include this SKU"
+	case n.Replayed:
+		return "Replay, no further change"
 	}
 	return ""
 }

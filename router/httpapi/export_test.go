@@ -65,15 +65,14 @@ func TestSKUWorkbookImportsUnchanged(t *testing.T) {
 func TestAuditLogWorkbookHasAllPages(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	h := newHarness(t)
-	flush := h.enableAuditLog()
+	h.enableAuditLog()
 	const entries = exportPageSize + 1
 	start := time.Now().Add(-time.Hour).Truncate(time.Second)
 	for i := range entries {
 		h.admin.(*portHandler).History.AddAuditRecord(history.AuditRecord{
 			ID: strconv.Itoa(i), At: start.UnixMilli() + int64(i), Op: "pause", Target: map[string]string{"sku": "000417"},
-		})
+		}).Wait(t.Context())
 	}
-	flush()
 	_, rows := h.getWorkbook("/v1/diary?limit=5")
 	if len(rows) != 1+entries {
 		t.Fatalf("the workbook has %d rows, want the headings and %d entries", len(rows), entries)
@@ -87,11 +86,10 @@ func TestAuditLogWorkbookHasAllPages(t *testing.T) {
 // TestAuditLogWorkbookNamesSKUsOfBulkChange checks the SKU column of an entry that has no single target.
 func TestAuditLogWorkbookNamesSKUsOfBulkChange(t *testing.T) {
 	h := newHarness(t)
-	flush := h.enableAuditLog()
+	h.enableAuditLog()
 	h.createSKU("cap", 1)
 	h.createSKU("hat", 1)
 	h.do("POST", "/v1/bulk", `{"skus":["cap","hat"],"paused":true}`).wantStatus(http.StatusOK)
-	flush()
 	for query, want := range map[string][]string{"": {"cap", "hat"}, "?sku=hat": {"hat"}} {
 		_, rows := h.getWorkbook("/v1/diary" + query)
 		i := slices.IndexFunc(rows, func(row []string) bool { return row[1] == "Bulk pause" })
@@ -104,10 +102,9 @@ func TestAuditLogWorkbookNamesSKUsOfBulkChange(t *testing.T) {
 // TestAuditLogWorkbookListsValues checks that the old and new values are lists for people rather than JSON objects.
 func TestAuditLogWorkbookListsValues(t *testing.T) {
 	h := newHarness(t)
-	flush := h.enableAuditLog()
+	h.enableAuditLog()
 	h.createSKU("cap", 5)
 	h.do("POST", "/v1/skus/cap/adjust", `{"delta":-2,"reason":"damage"}`).wantStatus(http.StatusOK)
-	flush()
 	_, rows := h.getWorkbook("/v1/diary")
 	i := slices.IndexFunc(rows, func(row []string) bool { return row[1] == "Stock adjustment" })
 	if want := []string{"on_hand 5", "on_hand 3", `delta -2, reason "damage"`}; i < 0 || !slices.Equal(rows[i][5:8], want) {
@@ -119,12 +116,11 @@ func TestAuditLogWorkbookListsValues(t *testing.T) {
 // JSON lists.
 func TestAuditLogWorkbookDescribesBulkChange(t *testing.T) {
 	h := newHarness(t)
-	flush := h.enableAuditLog()
+	h.enableAuditLog()
 	h.createSKU("cap", 7)
 	key := strings.Repeat("k", 100) // The CLI's table omits such a long value, but the workbook must not.
 	body := `{"skus":["cap","hat"],"delta":-10,"allow_negative":true,"reference":"flood"}`
 	h.do("POST", "/v1/bulk", body, "Idempotency-Key: "+key).wantStatus(http.StatusOK)
-	flush()
 	_, rows := h.getWorkbook("/v1/diary")
 	i := slices.IndexFunc(rows, func(row []string) bool { return row[1] == "Bulk adjustment" })
 	want := `changed 1, delta -10, id "` + key + `", reference "flood", rejected 1 (sku-not-found), shortfall allowed`
@@ -136,10 +132,9 @@ func TestAuditLogWorkbookDescribesBulkChange(t *testing.T) {
 // TestAuditLogWorkbookDoesNotEscapeText checks that a product name appears as it was entered.
 func TestAuditLogWorkbookDoesNotEscapeText(t *testing.T) {
 	h := newHarness(t)
-	flush := h.enableAuditLog()
+	h.enableAuditLog()
 	h.createSKU("mill", 5)
 	h.do("PATCH", "/v1/skus/mill", `{"metadata":{"name":"Salt & pepper"}}`).wantStatus(http.StatusOK)
-	flush()
 	_, rows := h.getWorkbook("/v1/diary")
 	if after := rows[1][6]; !strings.Contains(after, "Salt & pepper") {
 		t.Errorf("the new values are %q, want the name Salt & pepper", after)

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -220,6 +221,8 @@ func (h *harness) shardRequestCount() int {
 type fakeMembers struct {
 	mu      sync.Mutex
 	cluster *clusterconfig.Cluster
+	// staleCluster is what this process knows until its next change, if it is set.
+	staleCluster *clusterconfig.Cluster
 }
 
 func newFakeMembers(version format.Version) *fakeMembers {
@@ -238,17 +241,19 @@ func newFakeMembers(version format.Version) *fakeMembers {
 func (m *fakeMembers) Cluster() *clusterconfig.Cluster {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.cluster
+	return cmp.Or(m.staleCluster, m.cluster)
 }
 
-func (m *fakeMembers) Change(_ context.Context, change clusterconfig.Change) (*clusterconfig.Cluster, error) {
+func (m *fakeMembers) Change(_ context.Context, change clusterconfig.Change) (clusterconfig.Transition, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	next, err := m.cluster.ApplyChange(change)
+	m.staleCluster = nil
+	current := m.cluster
+	next, err := current.ApplyChange(change)
 	if err == nil {
 		m.cluster = next
 	}
-	return next, err
+	return clusterconfig.Transition{Before: current, After: next}, err
 }
 
 // fakeHealth implements Health with values that a test sets.
@@ -315,8 +320,14 @@ func (h *harness) do(method, target, body string, headers ...string) *testRespon
 // send serves a request, and checks the response against the OpenAPI document.
 func (h *harness) send(r *http.Request) *testResponse {
 	h.t.Helper()
+	return h.sendTo(isForDataPort(r), r)
+}
+
+// sendTo is like send, for a route that both ports serve.
+func (h *harness) sendTo(isDataPort bool, r *http.Request) *testResponse {
+	h.t.Helper()
 	handler := h.admin
-	if isForDataPort(r) {
+	if isDataPort {
 		handler = h.data
 	}
 	rec := httptest.NewRecorder()

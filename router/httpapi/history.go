@@ -1,11 +1,8 @@
 package httpapi
 
 import (
-	"cmp"
 	"encoding/base64"
 	"errors"
-	"fmt"
-	"net/http"
 	"slices"
 	"strconv"
 	"time"
@@ -14,6 +11,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/history"
+	"stockade/router/httpapi/audittext"
 	"stockade/router/httpapi/xlsx"
 )
 
@@ -206,6 +204,7 @@ func toAPIAuditEntry(n *history.AuditRecord, sku string) api.Note {
 		After:     n.After,
 		Detail:    n.Detail,
 		Unknown:   n.UnknownOutcomeAttemptKey != "",
+		Replayed:  audittext.HasReplayMark(n.Detail),
 
 		SKUUncertain: n.IsUncertainFor(sku),
 	}
@@ -213,39 +212,12 @@ func toAPIAuditEntry(n *history.AuditRecord, sku string) api.Note {
 		d.Before = n.SKULookup.Before
 		d.After = n.SKULookup.After
 		d.Unknown = d.Unknown || n.SKULookup.OutcomeUnknown
+		d.Replayed = d.Replayed || n.SKULookup.IsReplay
 	}
 	if d.Target == nil {
 		d.Target = map[string]string{}
 	}
 	return d
-}
-
-// appendToAuditLog records the request in the audit log, with the old and new values of the fields that it changed.
-func (c *call) appendToAuditLog(before, after any) {
-	target := make(map[string]string)
-	for i, name := range c.route.pathParams {
-		target[name] = c.pathArgs[i]
-	}
-	var changes []history.SKUChange
-	if detail, ok := c.record.auditDetail.(skuChanger); ok {
-		changes = detail.skuChanges()
-	}
-	// If the outcome is unknown, attemptKey identifies the attempts of the same request.
-	attemptKey := ""
-	if c.status == http.StatusGatewayTimeout {
-		attemptKey = fmt.Sprint(c.operationName(), target, cmp.Or(c.idempotencyKey, c.requestID()))
-	}
-	c.History.AddAuditRecord(history.AuditRecord{
-		ID:                       c.requestID(),
-		At:                       c.record.startedAt.UnixMilli(),
-		Op:                       c.operationName(),
-		Target:                   target,
-		Actor:                    c.clientName(),
-		Before:                   jsonOrNil(before),
-		After:                    jsonOrNil(after),
-		Detail:                   jsonOrNil(c.record.auditDetail),
-		UnknownOutcomeAttemptKey: attemptKey,
-	}, changes...)
 }
 
 // recordInSalesHistory counts the response to a reserve request in the sales history. It does nothing if req is nil

@@ -45,7 +45,7 @@ func TestHistoryRejectsTooSmallStep(t *testing.T) {
 // TestHistoryClaimsTheMemoryOfItsRows reads histories from a node that has room for about 200 rows.
 func TestHistoryClaimsTheMemoryOfItsRows(t *testing.T) {
 	h := newHarness(t)
-	flush := h.enableAuditLog()
+	h.enableAuditLog()
 	admin := h.admin.(*portHandler)
 	admin.BodyBudget = budget.New(2 << 20)
 	const target = "/v1/skus/demo/history"
@@ -53,7 +53,7 @@ func TestHistoryClaimsTheMemoryOfItsRows(t *testing.T) {
 	for second := range 1000 {
 		admin.History.CountResponse("demo", codeOK, time.Now().Add(-time.Duration(second)*time.Second))
 	}
-	flush()
+	h.admin.(*portHandler).History.SendRemaining()
 	h.do("GET", target, "").wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
 	h.do("GET", target+"?since="+time.Now().Add(-time.Minute).UTC().Format(time.RFC3339), "").wantStatus(http.StatusOK)
 }
@@ -61,11 +61,11 @@ func TestHistoryClaimsTheMemoryOfItsRows(t *testing.T) {
 // TestHistoryOfDeletedSKU checks that a deleted SKU keeps its history, and that a SKU without any is not found.
 func TestHistoryOfDeletedSKU(t *testing.T) {
 	h := newHarness(t)
-	flush := h.enableAuditLog()
+	h.enableAuditLog()
 	h.admin.(*portHandler).History.CountResponse("mug", codeOK, time.Now())
 	h.do("POST", "/v1/skus/mug/pause", "").wantStatus(http.StatusOK)
 	h.do("DELETE", "/v1/skus/mug", "").wantStatus(http.StatusNoContent)
-	flush()
+	h.admin.(*portHandler).History.SendRemaining()
 
 	var got api.History
 	h.do("GET", "/v1/skus/mug/history", "").wantStatus(http.StatusOK).decode(&got)
@@ -77,11 +77,11 @@ func TestHistoryOfDeletedSKU(t *testing.T) {
 
 func TestRestrictedTokenReadsOnlyItsOwnDeletedSKUs(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
-	flush := h.enableAuditLog()
+	h.enableAuditLog()
 	h.admin.(*portHandler).History.CountResponse("demo", codeOK, time.Now())
 	h.do("POST", "/v1/skus/demo/pause", "", headers["boss"]).wantStatus(http.StatusOK)
 	h.do("DELETE", "/v1/skus/demo", "", headers["boss"]).wantStatus(http.StatusNoContent)
-	flush()
+	h.admin.(*portHandler).History.SendRemaining()
 
 	h.do("GET", "/v1/skus/demo/history", "", headers["own"]).wantStatus(http.StatusOK)
 	h.do("GET", "/v1/skus/demo/history", "", headers["other"]).wantProblem(http.StatusForbidden, problems.Forbidden)

@@ -60,6 +60,7 @@ func importSKUs(c *call) error {
 	if !dryRun {
 		c.record.auditDetail = newImportAuditDetail(im, summary)
 	}
+	c.announceOutcome(http.StatusOK)
 	if contentType == jsonType {
 		writeJSONLines(c, contentType, 1, func(int) api.ImportSummary { return *summary })
 	} else {
@@ -210,7 +211,7 @@ func newImportAuditDetail(im *imports.Import, s *api.ImportSummary) *importAudit
 		}
 	}
 	for i := range im.File.Rows {
-		l.addImportResult(new(im.Result(i)))
+		l.addImportResult(new(im.Result(i)), im.HasStockMoved(i))
 	}
 	return l
 }

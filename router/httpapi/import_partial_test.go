@@ -46,7 +46,7 @@ func TestImportValidatesRowBeforeItsCount(t *testing.T) {
 // TestImportReportsPartlyAppliedRow edits a SKU between the count and the policy change of its row.
 func TestImportReportsPartlyAppliedRow(t *testing.T) {
 	h := newHarness(t)
-	flushAuditLog := h.enableAuditLog()
+	h.enableAuditLog()
 	stalled := h.stallAt(stallPoint{allocator.KindPutSKU, 1})
 	summary := make(chan api.ImportSummary)
 	go func() { summary <- h.importFile(asPolicyAndCount, "sku,on_hand,max_per_buyer\nmug,30,2\n") }()
@@ -64,7 +64,6 @@ func TestImportReportsPartlyAppliedRow(t *testing.T) {
 	if detail := s.Reasons[0].Detail; !strings.Contains(detail, "only a part") {
 		t.Errorf("the reason is %q, want it to say that a part was applied", detail)
 	}
-	flushAuditLog()
 	var log api.Notes
 	h.do("GET", "/v1/diary?sku=mug", "").wantStatus(http.StatusOK).decode(&log)
 	if len(log.Data) != 1 || string(log.Data[0].After) != `{"on_hand":30}` {

@@ -45,10 +45,12 @@ func TestAlertRulesCoverDataPortOperations(t *testing.T) {
 		t.Fatal(err)
 	}
 	selectors := regexp.MustCompile(`stockade_http_requests_total\S*`).FindAllString(string(rules), -1)
-	want := `stockade_http_requests_total{operation=~"` + strings.Join(operations, "|") + `"}[`
+	slices.Sort(operations)
 	for _, s := range selectors {
-		if !strings.HasPrefix(s, want) {
-			t.Errorf("a rule has the selector %s, want %s…", s, want)
+		list, hasPrefix := strings.CutPrefix(s, `stockade_http_requests_total{operation=~"`)
+		list, _, hasSuffix := strings.Cut(list, `"}[`)
+		if got := slices.Sorted(strings.SplitSeq(list, "|")); !hasPrefix || !hasSuffix || !slices.Equal(got, operations) {
+			t.Errorf("a rule has the selector %s, want one with exactly the operations %q", s, operations)
 		}
 	}
 	if len(selectors) == 0 {

@@ -33,10 +33,10 @@ func TestMissedDemand(t *testing.T) {
 			for _, sku := range []string{"cap", "scarf", "shoe"} {
 				h.createSKU(sku, 0)
 			}
-			flush := h.enableAuditLog()
+			h.enableAuditLog()
 			h.data.(*portHandler).History = h.admin.(*portHandler).History
 			h.do("POST", c.path, c.body)
-			flush()
+			h.admin.(*portHandler).History.SendRemaining()
 
 			var report api.SalesPage
 			h.do("GET", "/v1/sales", "").wantStatus(http.StatusOK).decode(&report)

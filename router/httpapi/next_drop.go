@@ -1,20 +1,29 @@
 package httpapi
 
+import "stockade/allocator"
+
+// readSKUForLimitReset reads the SKU of the request's path, and checks that the client may reset purchase limits on it.
+// A reset also applies to the other SKUs of its limit group.
+func (c *call) readSKUForLimitReset() (allocator.BucketReport, error) {
+	anchor, err := c.Router.ReadAtAnchor(c.ctx, c.pathArgs[0])
+	if group := anchor.Policy.LimitGroup.String(); err == nil && group != "" {
+		err = c.authorizeLimitGroup(group)
+	}
+	return anchor, err
+}
+
 // resetAllBuyers handles DELETE /v1/skus/{sku}/buyers.
 func resetAllBuyers(c *call, _ *struct{}) error {
-	anchor, err := c.Router.ReadAtAnchor(c.ctx, c.pathArgs[0])
+	anchor, err := c.readSKUForLimitReset()
 	if err != nil {
 		return err
 	}
 	if group := anchor.Policy.LimitGroup.String(); group != "" {
-		if err := c.authorizeLimitGroup(group); err != nil {
-			return err
-		}
 		c.record.auditDetail = map[string]string{"limit_group": group}
 	}
 	reset, replayed, err := c.Router.ResetBuyers(c.ctx, &anchor, c.idempotencyKey)
 	if replayed {
-		c.setHeader(headerReplayed, "true")
+		c.markReplay()
 	}
 	return c.writeJSONOrFail(&reset, err)
 }
@@ -26,7 +35,7 @@ func clearWaitlist(c *call, _ *struct{}) error {
 		return err
 	}
 	if replayed {
-		c.setHeader(headerReplayed, "true")
+		c.markReplay()
 	} else {
 		c.record.auditDetail = map[string]int64{"canceled": cleared.Canceled}
 	}

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/pprof"
+	"slices"
 
 	"stockade/allocator"
 	"stockade/internal/rejectlog"
@@ -140,9 +141,37 @@ const (
 	apiTokenPath    = "/v1/cluster/tokens/{token}"
 )
 
-// dataRoutes lists the operations of the data port. Both ports serve /problems, because the type field of a problem
-// is a relative URL.
-var dataRoutes = []route{
+// These are the operations of each port. Every route is defined once, in one of the lists below.
+var (
+	dataRoutes  = slices.Concat(dataOnlyRoutes, sharedRoutes)
+	adminRoutes = slices.Concat(adminOnlyRoutes, sharedRoutes)
+)
+
+// sharedRoutes lists the operations that both ports serve.
+var sharedRoutes = []route{
+	{
+		method: "GET", path: reservationPath, op: opGetReservation, class: classRead, role: roleRead,
+		handlerChecksSKUPrefix: true, handle: getReservation,
+	},
+	{
+		method: "POST", path: "/v1/actions/batch", op: opActionsBatch, class: classAction, role: roleSell,
+		handlerChecksSKUPrefix: true, neverBlocks: true, body: bodyBatch, handle: withBody(applyActionBatch),
+	},
+	{
+		method: "GET", path: skuPath + "/availability", op: opAvailability, class: classRead, role: roleRead,
+		neverBlocks: true, queryParams: []string{"consistency", "buyer_id"}, handle: getAvailability,
+	},
+	// The type field of a problem is a relative URL.
+	{method: "GET", path: "/problems", op: "list_problems", class: classRead, role: rolePublic, handle: listErrorCodes},
+	// The client libraries probe this page, and would leave a node that is only busy if the probe had to queue.
+	{
+		method: "GET", path: "/problems/{code}", op: "get_problem", class: classInternal, role: rolePublic,
+		handle: explainErrorCode,
+	},
+}
+
+// dataOnlyRoutes lists the other operations of the data port.
+var dataOnlyRoutes = []route{
 	{
 		method: "POST", path: "/v1/reservations", op: opReserve, class: classDemand, role: roleSell,
 		handlerChecksSKUPrefix: true, noDefaultTimeout: true, neverBlocks: true,
@@ -160,10 +189,6 @@ var dataRoutes = []route{
 	{
 		method: "POST", path: "/v1/waitlist", op: opJoinWaitlist, class: classDemand, role: roleSell,
 		handlerChecksSKUPrefix: true, handle: withBody(joinWaitlist),
-	},
-	{
-		method: "GET", path: reservationPath, op: opGetReservation, class: classRead, role: roleRead,
-		handlerChecksSKUPrefix: true, handle: getReservation,
 	},
 	{
 		method: "POST", path: reservationPath + "/confirm", op: opConfirm, class: classAction, role: roleSell,
@@ -205,14 +230,6 @@ var dataRoutes = []route{
 		acceptsLines: true, handle: withBody(cancelShipment),
 	},
 	{
-		method: "POST", path: "/v1/actions/batch", op: opActionsBatch, class: classAction, role: roleSell,
-		handlerChecksSKUPrefix: true, neverBlocks: true, body: bodyBatch, handle: withBody(applyActionBatch),
-	},
-	{
-		method: "GET", path: skuPath + "/availability", op: opAvailability, class: classRead, role: roleRead,
-		neverBlocks: true, queryParams: []string{"consistency", "buyer_id"}, handle: getAvailability,
-	},
-	{
 		method: "POST", path: "/v1/turns/batch", op: opTurnsBatch, class: classRead, role: roleRead,
 		handlerChecksSKUPrefix: true, neverBlocks: true, idempotent: true, body: bodyBatch,
 		handle: withBody(readTurnBatch),
@@ -248,16 +265,10 @@ var dataRoutes = []route{
 		handlerChecksSKUPrefix: true, noDefaultTimeout: true, queryParams: []string{"after", "sku", "full"},
 		isStream: true, handle: streamEvents,
 	},
-	{method: "GET", path: "/problems", op: "list_problems", class: classRead, role: rolePublic, handle: listErrorCodes},
-	// The client libraries probe this page, and would leave a node that is only busy if the probe had to queue.
-	{
-		method: "GET", path: "/problems/{code}", op: "get_problem", class: classInternal, role: rolePublic,
-		handle: explainErrorCode,
-	},
 }
 
-// adminRoutes lists the operations of the admin port.
-var adminRoutes = []route{
+// adminOnlyRoutes lists the other operations of the admin port.
+var adminOnlyRoutes = []route{
 	{
 		method: "GET", path: "/v1/skus", op: "list_skus", class: classRead, role: roleRead,
 		handlerChecksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor", "with", "top", "search", "filter", "time_zone"},
@@ -287,31 +298,31 @@ var adminRoutes = []route{
 	},
 	{
 		method: "PUT", path: skuPath, op: opPutSKU, class: classAction, role: roleStaff,
-		readAuditState: stateOfSKU, handle: withBody(putSKU),
+		handle: withBody(putSKU),
 	},
 	{
 		method: "PATCH", path: skuPath, op: "patch_sku", class: classAction, role: roleStaff,
-		idempotent: true, readAuditState: stateOfSKU, handle: withBody(patchSKU),
+		idempotent: true, handle: withBody(patchSKU),
 	},
 	{
 		method: "DELETE", path: skuPath, op: opDeleteSKU, class: classAction, role: roleStaff,
-		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(deleteSKU),
+		idempotent: true, body: bodyOptionalJSON, handle: withBody(deleteSKU),
 	},
 	{
 		method: "POST", path: skuPath + "/restock", op: "restock", class: classAction, role: roleStaff,
-		requiresIdempotencyKey: true, readAuditState: stateOfSKU, handle: withBody(restockSKU),
+		requiresIdempotencyKey: true, handle: withBody(restockSKU),
 	},
 	{
 		method: "POST", path: skuPath + "/adjust", op: "adjust", class: classAction, role: roleStaff,
-		readAuditState: stateOfSKU, handle: withBody(adjustStock),
+		handle: withBody(adjustStock),
 	},
 	{
 		method: "POST", path: skuPath + "/move", op: "move", class: classAction, role: roleStock,
-		readAuditState: stateOfSKU, handle: withBody(moveStock),
+		handle: withBody(moveStock),
 	},
 	{
 		method: "POST", path: skuPath + "/count", op: "count", class: classAction, role: roleStock,
-		requiresIdempotencyKey: true, readAuditState: stateOfSKU, handle: withBody(recordInventoryCount),
+		requiresIdempotencyKey: true, handle: withBody(recordInventoryCount),
 	},
 	{
 		method: "POST", path: "/v1/counts/batch", op: "counts_batch", class: classAction, role: roleStock,
@@ -319,19 +330,15 @@ var adminRoutes = []route{
 	},
 	{
 		method: "POST", path: skuPath + "/ship", op: opShipSKU, class: classAction, role: roleStock,
-		idempotent: true, readAuditState: stateOfSKU, handle: withBody(shipSoldUnitsOfSKU),
+		idempotent: true, handle: withBody(shipSoldUnitsOfSKU),
 	},
 	{
 		method: "POST", path: skuPath + "/pause", op: opPause, class: classAction, role: roleStaff,
-		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(pauseHandler(true)),
+		idempotent: true, body: bodyOptionalJSON, handle: withBody(pauseHandler(true)),
 	},
 	{
 		method: "POST", path: skuPath + "/resume", op: "resume", class: classAction, role: roleStaff,
-		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(pauseHandler(false)),
-	},
-	{
-		method: "GET", path: skuPath + "/availability", op: opAvailability, class: classRead, role: roleRead,
-		neverBlocks: true, queryParams: []string{"consistency", "buyer_id"}, handle: getAvailability,
+		idempotent: true, body: bodyOptionalJSON, handle: withBody(pauseHandler(false)),
 	},
 	{
 		method: "GET", path: skuPath + "/buyers/{buyer}", op: "get_buyer", class: classRead, role: roleRead,
@@ -339,7 +346,7 @@ var adminRoutes = []route{
 	},
 	{
 		method: "DELETE", path: skuPath + "/buyers/{buyer}", op: "reset_buyer", class: classAction, role: roleStaff,
-		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfBuyer, handle: withBody(resetBuyerUsage),
+		idempotent: true, body: bodyOptionalJSON, handle: withBody(resetBuyerUsage),
 	},
 	{
 		method: "DELETE", path: skuPath + "/buyers", op: "reset_buyers", class: classAction, role: roleStaff,
@@ -352,14 +359,6 @@ var adminRoutes = []route{
 	{
 		method: "POST", path: "/v1/buyers/erase", op: "erase_buyer", class: classAction, role: roleStaff,
 		idempotent: true, handle: withBody(eraseBuyer),
-	},
-	{
-		method: "POST", path: "/v1/actions/batch", op: opActionsBatch, class: classAction, role: roleSell,
-		handlerChecksSKUPrefix: true, body: bodyBatch, handle: withBody(applyActionBatch),
-	},
-	{
-		method: "GET", path: reservationPath, op: opGetReservation, class: classRead, role: roleRead,
-		handlerChecksSKUPrefix: true, handle: getReservation,
 	},
 	{
 		method: "GET", path: "/v1/reservations", op: "find_reservations", class: classRead, role: roleRead,
@@ -394,7 +393,7 @@ var adminRoutes = []route{
 	},
 	{
 		method: "POST", path: skuPath + "/reservations/{id}/release", op: opRelease, class: classAction, role: roleStaff,
-		idempotent: true, readAuditState: stateOfReservation, handle: withBody(releaseReservation),
+		idempotent: true, handle: withBody(releaseReservation),
 	},
 
 	{method: "GET", path: "/v1/cluster", op: "cluster", class: classInternal, role: roleRead, handle: getCluster},
@@ -409,39 +408,39 @@ var adminRoutes = []route{
 	{
 		method: "POST", path: nodePath + "/drain", op: "drain_node", class: classInternal, role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON,
-		readAuditState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Drain),
+		auditedConfig: stateOfNode, handle: nodeChangeHandler(clusterconfig.Drain),
 	},
 	{
 		method: "POST", path: nodePath + "/undrain", op: "undrain_node", class: classInternal, role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON,
-		readAuditState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Undrain),
+		auditedConfig: stateOfNode, handle: nodeChangeHandler(clusterconfig.Undrain),
 	},
 	{
 		method: "POST", path: nodePath + "/replace", op: "replace_node", class: classInternal, role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON,
-		readAuditState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Replace),
+		auditedConfig: stateOfNode, handle: nodeChangeHandler(clusterconfig.Replace),
 	},
 	{
 		method: "DELETE", path: nodePath, op: "remove_node", class: classInternal, role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON,
-		readAuditState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Remove),
+		auditedConfig: stateOfNode, handle: nodeChangeHandler(clusterconfig.Remove),
 	},
 	{
 		method: "POST", path: "/v1/cluster/shards/{shard}/handoff", op: "handoff_shard", class: classInternal, role: roleAdmin,
 		queryParams: []string{"to"}, idempotent: true, body: bodyOptionalJSON,
-		readAuditState: stateOfShardLeader, handle: withBody(handOffShard),
+		auditedConfig: stateOfShardLeader, handle: withBody(handOffShard),
 	},
 	{
 		method: "POST", path: "/v1/cluster/split", op: "split_cluster", class: classInternal, role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfActiveShards, handle: withBody(splitCluster),
+		idempotent: true, body: bodyOptionalJSON, auditedConfig: stateOfActiveShards, handle: withBody(splitCluster),
 	},
 	{
 		method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, class: classAction, role: roleStaff,
-		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSales, handle: withBody(stopOrResumeHandler(true)),
+		idempotent: true, body: bodyOptionalJSON, auditedConfig: stateOfSales, handle: withBody(stopOrResumeHandler(true)),
 	},
 	{
 		method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", class: classAction, role: roleStaff,
-		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSales, handle: withBody(stopOrResumeHandler(false)),
+		idempotent: true, body: bodyOptionalJSON, auditedConfig: stateOfSales, handle: withBody(stopOrResumeHandler(false)),
 	},
 	{
 		method: "GET", path: "/v1/cluster/resume-sales/check", op: "check_resume_sales", class: classRead, role: roleRead,
@@ -449,11 +448,11 @@ var adminRoutes = []route{
 	},
 	{
 		method: "POST", path: "/v1/cluster/reenter", op: opReenter, class: classAction, role: roleAdmin,
-		idempotent: true, body: bodyBatch, handle: withBody(reenterOrders),
+		neverBlocks: true, idempotent: true, body: bodyBatch, handle: withBody(reenterOrders),
 	},
 	{
 		method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", class: classInternal, role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfFormat, handle: withBody(finalizeUpgrade),
+		idempotent: true, body: bodyOptionalJSON, auditedConfig: stateOfFormat, handle: withBody(finalizeUpgrade),
 	},
 	{
 		method: "PUT", path: "/v1/cluster/upgrade/deadline", op: "postpone_upgrade", class: classInternal, role: roleAdmin,
@@ -470,11 +469,11 @@ var adminRoutes = []route{
 	{method: "GET", path: "/v1/cluster/tokens", op: "list_tokens", class: classInternal, role: roleAdmin, handle: listTokens},
 	{
 		method: "PUT", path: apiTokenPath, op: "put_token", class: classInternal, role: roleAdmin,
-		idempotent: true, readAuditState: stateOfToken, handle: withBody(putToken),
+		idempotent: true, auditedConfig: stateOfToken, handle: withBody(putToken),
 	},
 	{
 		method: "DELETE", path: apiTokenPath, op: "revoke_token", class: classInternal, role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfToken, handle: withBody(revokeToken),
+		idempotent: true, body: bodyOptionalJSON, auditedConfig: stateOfToken, handle: withBody(revokeToken),
 	},
 
 	// Probes need no token. The liveness and startup probes ignore parameters, so that a misconfigured probe does
@@ -505,11 +504,6 @@ var adminRoutes = []route{
 	{
 		method: "GET", path: "/console/stream", op: "console_stream", class: classRead, role: roleRead,
 		queryParams: []string{"sku", "limit_group", "show"}, handleRaw: serveConsoleStream,
-	},
-	{method: "GET", path: "/problems", op: "list_problems", class: classRead, role: rolePublic, handle: listErrorCodes},
-	{
-		method: "GET", path: "/problems/{code}", op: "get_problem", class: classInternal, role: rolePublic,
-		handle: explainErrorCode,
 	},
 	{method: "GET", path: "/openapi.json", op: "openapi", class: classRead, role: rolePublic, handle: serveOpenAPI},
 	{

@@ -114,20 +114,19 @@ func cancelByIdempotencyKey(c *call, body *api.CancelKeyRequest) error {
 	if err != nil {
 		return err
 	}
-	return c.cancelAndRespond(&found.Reservations[0])
+	result, err := c.cancelFound(&found.Reservations[0])
+	if err == nil {
+		c.writeReservation(http.StatusOK, &result)
+	}
+	return err
 }
 
-// cancelAndRespond cancels a reservation that the handler has already read, and responds with the result.
-func (c *call) cancelAndRespond(reservation *allocator.Reservation) error {
+// cancelFound cancels a reservation that the handler has already read, if the client's token covers it.
+func (c *call) cancelFound(reservation *allocator.Reservation) (allocator.Result, error) {
 	if err := c.authorizeReservation(reservation); err != nil {
-		return err
+		return allocator.Result{}, err
 	}
-	result, err := c.Router.Act(c.ctx, &api.Action{Op: api.ActionCancel, ID: c.idSalt.Format(reservation.ID)})
-	if err != nil {
-		return err
-	}
-	c.writeReservation(http.StatusOK, &result)
-	return nil
+	return c.Router.Act(c.ctx, &api.Action{Op: api.ActionCancel, ID: c.idSalt.Format(reservation.ID)})
 }
 
 // extendReservation handles POST /v1/reservations/{id}/extend.

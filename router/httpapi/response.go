@@ -28,12 +28,24 @@ type response struct {
 	status          int    // status is 0 until the response has begun.
 	problemCodeOrOK string // The error code for the metrics and the log, or codeOK.
 
+	// onOutcome is called once, before the part of the response that shows the outcome. It is nil for most requests.
+	onOutcome func(status int)
+
 	// preferredNodeSource is set if the response may name a preferred node. It is queried when the response is written,
 	// because the leader can fail during the request.
 	preferredNodeSource *router.Router
 }
 
 var newline = []byte("\n")
+
+// announceOutcome calls onOutcome, unless that has happened already. A handler that streams its response must call it
+// before it reports success.
+func (r *response) announceOutcome(status int) {
+	if notify := r.onOutcome; notify != nil {
+		r.onOutcome = nil
+		notify(status)
+	}
+}
 
 // writeJSON responds with v as JSON.
 func (r *response) writeJSON(status int, v any) {
@@ -52,6 +64,7 @@ func (r *response) writeJSONOrFail(v any, err error) error {
 // writeNoContentOrFail responds with status 204 if err is nil. Otherwise, it writes nothing and returns err.
 func (r *response) writeNoContentOrFail(err error) error {
 	if err == nil {
+		r.announceOutcome(http.StatusNoContent)
 		r.status = http.StatusNoContent
 		r.headerWithDefaults()
 		r.w.WriteHeader(r.status)
@@ -103,6 +116,7 @@ const maxAutoContentLength = 2000
 
 // write sends r.out as the whole response. It ends the body with a newline, for readability in a terminal.
 func (r *response) write(status int, contentType string) {
+	r.announceOutcome(status)
 	r.status = status
 	if !bytes.HasSuffix(r.out, newline) {
 		r.out = append(r.out, newline...)

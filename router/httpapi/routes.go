@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 	"net/url"
 	"strings"
@@ -29,8 +28,8 @@ type route struct {
 	role clusterconfig.Role
 	// The class under overload. Tests compare it with the route's commands, the OpenAPI document and haproxy.cfg.
 	class allocator.Class
-	// readAuditState reads the state that the operation changes, for the audit log. It may be nil.
-	readAuditState func(context.Context, *call) (any, error)
+	// auditedConfig returns the part of the cluster configuration that the operation changes. It may be nil.
+	auditedConfig func(*call, *clusterconfig.Cluster) any
 	// The handler checks a token's SKU prefix itself, so restricted tokens may call it.
 	handlerChecksSKUPrefix bool
 
@@ -53,6 +52,11 @@ type route struct {
 // isAdministrative reports whether the route requires a role above sell. The log and the audit log record the
 // requests to such a route.
 func (r *route) isAdministrative() bool { return r.role.Includes(roleStock) }
+
+// isAudited reports whether the audit log can record a request to the route. A backup changes nothing, but is included.
+func (r *route) isAudited() bool {
+	return r.isAdministrative() && (r.method != http.MethodGet || r.op == opBackup)
+}
 
 // quota returns the quota of a token's rate limit that the route's requests use. Of the actions, only those on
 // reservations have a quota of their own.
@@ -100,7 +104,7 @@ func newRouteTable(routes []route, m *Metrics) *routeTable {
 			}
 		}
 		r.responses = newResponseCounters(r.op)
-		if r.neverBlocks || r.role == clusterconfig.RoleSell {
+		if r.neverBlocks && !r.isAdministrative() || r.role == clusterconfig.RoleSell {
 			r.durations = m.durations.WithLabelValues(r.op)
 		}
 		if strings.ContainsAny(r.path, "{*") {

@@ -67,20 +67,13 @@ func (a *portHandler) ServeAsync(x *eventloop.Exchange) bool {
 	c.body.Write(x.Request.Body) // The loop reuses its buffer.
 	switch {
 	case !route.neverBlocks:
-		x.Go(c.dispatchBlocking)
+		x.Go(func() { c.runHandlerOrResponder(c.dispatch) })
 	case c.runHandlerOrResponder(c.dispatch):
 		x.Finish(func() {})
 	default:
 		x.Pending = c.inFlight
 	}
 	return true
-}
-
-// dispatchBlocking serves a request whose handler has written the response when it returns.
-func (c *call) dispatchBlocking() {
-	if !c.runHandlerOrResponder(c.dispatch) {
-		panic("a handler returned errResponsePending, but its route lacks neverBlocks")
-	}
 }
 
 // Class implements eventloop.Handler. A request that matches no route counts as a read.
@@ -115,7 +108,8 @@ func (c *call) runHandlerOrResponder(step func() error) (finished bool) {
 // call.
 func (c *call) finishRequest() {
 	c.bodyClaim.Release()
-	c.logForAudit()
+	c.announceOutcome(c.status) // A raw handler does not do so itself.
+	c.logIfAdministrative()
 	m := c.Metrics
 	status, code := c.status, c.recordedCode(c.problemCodeOrOK)
 	if code == codeClientGone {
@@ -171,6 +165,11 @@ func (c *call) dispatch() error {
 	if err := c.authorize(); err != nil {
 		return err
 	}
+	if c.route.isAudited() {
+		if err := c.beginAudit(); err != nil {
+			return err
+		}
+	}
 	if c.mayPreferNode() {
 		c.preferredNodeSource = c.Router
 	}
@@ -203,7 +202,14 @@ func (c *call) dispatch() error {
 	} else if err := c.validationError(); err != nil && !c.route.ignoresInvalidParams {
 		return err
 	}
-	return c.route.handle(c)
+	if c.route.neverBlocks {
+		return c.route.handle(c)
+	}
+	err := c.route.handle(c)
+	if errors.Is(err, errResponsePending) { // Returning would cancel the pending work.
+		panic("a handler returned errResponsePending, but its route lacks neverBlocks")
+	}
+	return err
 }
 
 // mayPreferNode reports whether the response may name a preferred node. A rate limit applies to each node separately,

@@ -13,6 +13,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/router/policy"
 )
 
 const defaultPageSize = 100
@@ -27,22 +28,25 @@ func putSKU(c *call, body *api.PutSKURequest) error {
 		c.addHeaderError(headerIfMatch, "cannot be * together with on_hand: * replaces an existing SKU, and on_hand creates a new one")
 		return c.validationError()
 	}
-	if err := cmp.Or(c.authorizeComponents(body.Components), c.checkSaleStartNotDropped(body)); err != nil {
+	previous := c.readSKUForAudit()
+	if err := cmp.Or(c.authorizeComponents(body.Components), c.checkSaleStartNotDropped(body, previous)); err != nil {
 		return err
 	}
-	return c.readBackAndWriteSKU(c.Router.PutSKU(c.ctx, &router.PutSKURequest{
+	result, err := c.Router.PutSKU(c.ctx, &router.PutSKURequest{
 		SKU: c.pathArgs[0], Key: c.idempotencyKey, IfMatch: c.ifMatch, IfNoneMatch: c.ifNoneMatch, PutSKURequest: *body,
-	}))
+	})
+	c.notePut(body, previous, &result, err)
+	return c.readBackAndWriteSKU(result, err)
 }
 
 // checkSaleStartNotDropped rejects a PUT that drops sale_starts_at or draw_seconds before the sale has opened for all
 // buyers, unless the request has a precondition or creates the SKU. Otherwise, a client that only wanted to change a
-// limit would open the sale by accident.
-func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest) error {
-	current, exists := c.record.stateBefore.(skuState)
-	if !exists || c.hasIfMatch() || c.ifNoneMatch || body.OnHand != nil {
+// limit would open the sale by accident. anchor is nil if the SKU could not be read.
+func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest, anchor *allocator.BucketReport) error {
+	if anchor == nil || c.hasIfMatch() || c.ifNoneMatch || body.OnHand != nil {
 		return nil
 	}
+	current := policy.Document(&anchor.Policy)
 	openToAllAt := current.SaleStartsAt + api.Time(current.DrawSeconds*1000)
 	if openToAllAt <= api.TimeOf(c.Router.LogTime()) {
 		return nil
@@ -68,23 +72,37 @@ func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest) error {
 // patchSKU handles PATCH /v1/skus/{sku}. withBody has decoded the body once, to validate it on its own. patchSKU
 // decodes it again on top of the SKU's current policy.
 func patchSKU(c *call, _ *api.PatchSKURequest) error {
-	return c.readBackAndWriteSKU(c.Router.PatchSKU(c.ctx, c.pathArgs[0], c.ifMatch, func(policy *api.PatchSKURequest) error {
-		c.decoder.Read(c.body.Bytes(), policy)
-		return cmp.Or(c.validationError(), c.authorizeComponents(policy.Components))
-	}))
+	result, err := c.Router.PatchSKU(c.ctx, c.pathArgs[0], c.ifMatch, func(settings *api.PatchSKURequest) error {
+		c.decoder.Read(c.body.Bytes(), settings)
+		return cmp.Or(c.validationError(), c.authorizeComponents(settings.Components))
+	})
+	c.notePatch(&result, err)
+	result.Replayed = false // A patch ignores the client's key, so only the router's own attempt can have been replayed.
+	return c.readBackAndWriteSKU(result, err)
 }
 
 // deleteSKU handles DELETE /v1/skus/{sku}.
 func deleteSKU(c *call, _ *struct{}) error {
-	return c.writeNoContentOrFail(c.Router.DeleteSKU(c.ctx, c.pathArgs[0], c.ifMatch))
+	deleted, err := c.Router.DeleteSKU(c.ctx, c.pathArgs[0], c.ifMatch)
+	c.noteDeletion(deleted)
+	return c.writeNoContentOrFail(err)
 }
 
 // restockSKU handles POST /v1/skus/{sku}/restock.
 func restockSKU(c *call, body *api.RestockRequest) error {
 	c.record.auditDetail = body
+	previous := c.readSKUForAudit()
 	result, err := c.Router.Restock(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
 	if err == nil && result.Replayed {
 		err = c.rejectIfRestockWasUndone()
+	}
+	return c.finishStockChange(previous, stockEffect{restocked: body.Quantity}, result, err)
+}
+
+// finishStockChange records the values that a stock movement has changed, and responds like readBackAndWriteSKU.
+func (c *call) finishStockChange(previous *allocator.BucketReport, effect stockEffect, result router.SKUChangeResult, err error) error {
+	if err == nil && !result.Replayed {
+		c.noteStockChange(previous, effect)
 	}
 	return c.readBackAndWriteSKU(result, err)
 }
@@ -106,7 +124,9 @@ func (c *call) rejectIfRestockWasUndone() error {
 // adjustStock handles POST /v1/skus/{sku}/adjust.
 func adjustStock(c *call, body *api.AdjustRequest) error {
 	c.record.auditDetail = body
-	return c.readBackAndWriteSKU(c.Router.Adjust(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
+	previous := c.readSKUForAudit()
+	result, err := c.Router.Adjust(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
+	return c.finishStockChange(previous, stockEffect{adjusted: body.Delta}, result, err)
 }
 
 // moveStock handles POST /v1/skus/{sku}/move.
@@ -115,26 +135,57 @@ func moveStock(c *call, body *api.MoveRequest) error {
 	if err := c.authorizeSKU(body.ToSKU); err != nil {
 		return err
 	}
-	return c.readBackAndWriteSKU(c.Router.Move(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
+	previous := c.readSKUForAudit()
+	result, err := c.Router.Move(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
+	return c.finishStockChange(previous, stockEffect{adjusted: -body.Quantity}, result, err)
 }
 
 // recordInventoryCount handles POST /v1/skus/{sku}/count.
 func recordInventoryCount(c *call, body *api.CountRequest) error {
 	c.record.auditDetail = body
 	item := api.CountItem{SKU: c.pathArgs[0], IdempotencyKey: c.idempotencyKey, CountRequest: *body}
-	return c.readBackAndWriteSKU(c.Router.RecordCount(c.ctx, router.CountItem{CountItem: item, OriginalCountedAt: c.decoder.UnroundedMovementTime(0)}))
+	previous := c.readSKUForAudit()
+	result, err := c.Router.RecordCount(c.ctx, router.CountItem{CountItem: item, OriginalCountedAt: c.decoder.UnroundedMovementTime(0)})
+	if err == nil && !result.Replayed && !c.noteStockChange(previous, stockEffect{isCount: true}) {
+		c.noteValues(nil, onHandValue(result.OnHand))
+	}
+	return c.readBackAndWriteSKU(result, err)
 }
 
 // shipSoldUnitsOfSKU handles POST /v1/skus/{sku}/ship.
 func shipSoldUnitsOfSKU(c *call, body *api.ShipSKURequest) error {
 	c.record.auditDetail = body
-	return c.readBackAndWriteSKU(c.Router.ShipSold(c.ctx, c.pathArgs[0], c.idempotencyKey, body))
+	began := c.Router.LogTime()
+	previous := c.readSKUForAudit()
+	units, isPredicted := c.predictShippedUnits(body.SoldBefore)
+	result, err := c.Router.ShipSold(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
+	// The shards store no key for a cutoff in the past, so only the units show that such a request is a retry.
+	hadShipped := isPredicted && units == 0 && previous != nil && previous.ShipmentsReported && body.SoldBefore.Time().Before(began)
+	c.record.isReplay = err == nil && hadShipped && c.idempotencyKey != ""
+	return c.finishStockChange(previous, stockEffect{shipped: units}, result, err)
+}
+
+// predictShippedUnits returns the units of the path's SKU that a shipment with the cutoff would ship, because its result
+// does not have them. It returns false if the shards do not respond in time.
+func (c *call) predictShippedUnits(cutoff api.Time) (units int64, ok bool) {
+	ctx, cancel := context.WithTimeout(c.ctx, c.readBackTimeout())
+	defer cancel()
+	bySKU, err := c.Router.PreviewShipments(ctx, []allocator.SKU{allocator.SKU(c.pathArgs[0])}, []allocator.Millis{allocator.Millis(cutoff)})
+	if err != nil {
+		return 0, false
+	}
+	return bySKU[0], true
 }
 
 // pauseHandler returns the handler of POST /v1/skus/{sku}/pause or, if paused is false, of /resume.
 func pauseHandler(paused bool) func(*call, *struct{}) error {
 	return func(c *call, _ *struct{}) error {
-		return c.readBackAndWriteSKU(c.Router.SetPaused(c.ctx, c.pathArgs[0], paused))
+		read := c.readSKUForAudit()
+		result, err := c.Router.SetPausedFrom(c.ctx, c.pathArgs[0], read, paused)
+		if err == nil {
+			c.notePause(read, paused, &result)
+		}
+		return c.readBackAndWriteSKU(result, err)
 	}
 }
 
@@ -145,7 +196,7 @@ func (c *call) readBackAndWriteSKU(res router.SKUChangeResult, err error) error 
 		return err
 	}
 	if res.Replayed {
-		c.setHeader(headerReplayed, "true")
+		c.markReplay()
 	}
 	status := http.StatusOK
 	if res.Created {
@@ -204,12 +255,23 @@ func nextCursorOrNil(cursor string) *string {
 
 // getBuyerUsage handles GET /v1/skus/{sku}/buyers/{buyer}.
 func getBuyerUsage(c *call) error {
-	return c.writeJSONOrFail(c.Router.ReadOrResetBuyerUsage(c.ctx, c.pathArgs[0], c.pathArgs[1], false))
+	anchor, err := c.Router.ReadAtAnchor(c.ctx, c.pathArgs[0])
+	if err != nil {
+		return err
+	}
+	return c.writeJSONOrFail(c.Router.ReadOrResetBuyerUsage(c.ctx, &anchor, c.pathArgs[1], false))
 }
 
 // resetBuyerUsage handles DELETE /v1/skus/{sku}/buyers/{buyer}.
 func resetBuyerUsage(c *call, _ *struct{}) error {
-	_, err := c.Router.ReadOrResetBuyerUsage(c.ctx, c.pathArgs[0], c.pathArgs[1], true)
+	anchor, err := c.readSKUForLimitReset()
+	if err != nil {
+		return err
+	}
+	usage, err := c.Router.ReadOrResetBuyerUsage(c.ctx, &anchor, c.pathArgs[1], true)
+	if err == nil {
+		c.noteValues(map[string]int64{"counted": usage.Counted}, map[string]int64{"counted": 0})
+	}
 	return c.writeNoContentOrFail(err)
 }
 
@@ -278,7 +340,13 @@ func releaseReservation(c *call, body *api.ReleaseRequest) error {
 	if err != nil {
 		return err
 	}
-	return c.cancelAndRespond(&reservation)
+	result, err := c.cancelFound(&reservation)
+	if err != nil {
+		return err
+	}
+	c.noteRelease(&reservation, &result)
+	c.writeReservation(http.StatusOK, &result)
+	return nil
 }
 
 // eraseBuyer handles POST /v1/buyers/erase. The buyer ID is in the body, because paths are logged.

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"errors"
 
 	"stockade/allocator"
@@ -28,7 +27,12 @@ func (c *call) setSalesStopped(stop bool) error {
 	if err := c.validationError(); err != nil {
 		return err
 	}
+	wasInEffect := c.Router.ClusterConfig().Sales.Generation.Stopped() == stop
 	sales, err := c.Router.SetSales(c.ctx, request)
+	// The values alone are not enough, because they are also equal after the router has retried its own change.
+	if err == nil && wasInEffect && c.record.after == nil {
+		c.noteNoEffect()
+	}
 	if rejection, ok := errors.AsType[*clusterconfig.RejectedError](err); ok && rejection.SalesVersionMismatch {
 		return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: rejection.Reason}
 	}
@@ -49,13 +53,4 @@ func (c *call) warnIfNotAllPaused(result *api.BulkResult) {
 	for i := range result.Reasons {
 		result.Reasons[i].Detail = problems.FailedStopMessage(result.Reasons[i].Detail)
 	}
-}
-
-// salesState is the state that the audit log compares when sales are stopped or resumed.
-type salesState struct {
-	Stopped bool `json:"stopped"`
-}
-
-func stateOfSales(_ context.Context, c *call) (any, error) {
-	return salesState{c.Router.ClusterConfig().Sales.Generation.Stopped()}, nil
 }

@@ -140,11 +140,10 @@ func TestRestockSKUNeedsPermission(t *testing.T) {
 // TestAuditStateExcludesShortfall checks that the audit log does not report missing units as on hand.
 func TestAuditStateExcludesShortfall(t *testing.T) {
 	h := newHarness(t)
+	h.enableAuditLog()
 	h.sellUnits("mug", 8, "ann")
-	h.do("POST", "/v1/skus/mug/adjust", `{"delta":-7,"reason":"stolen","allow_negative":true}`).wantStatus(http.StatusOK)
-	c := &call{portHandler: h.admin.(*portHandler), request: request{pathArgs: pathArgs{"mug"}}}
-	state, err := stateOfSKU(t.Context(), c)
-	if got := state.(skuState).OnHand; err != nil || got != 3 {
-		t.Errorf("the audit log has %d units on hand and the error is %v, want 3 and no error", got, err)
+	h.do("POST", "/v1/skus/mug/adjust", `{"delta":-7,"reason":"stolen","allow_negative":true}`, "Request-Id: loss").wantStatus(http.StatusOK)
+	if got, want := describeValues(h.auditEntry("loss", "")), "{on_hand:10} -> {on_hand:3}"; got != want {
+		t.Errorf("the entry has the values %s, want %s", got, want)
 	}
 }

@@ -117,6 +117,7 @@ func (im *Import) recordCounts(ctx context.Context, key string) {
 				continue
 			}
 			s.applied.Counted = true
+			s.hasStockMoved = s.After != outcomes[i].OnHand
 			s.After = outcomes[i].OnHand
 			s.CountDifference = s.explainCount()
 			s.count = nil
@@ -164,6 +165,10 @@ func (im *Import) applyPutAndRestock(ctx context.Context, s *step, sku, key stri
 func (im *Import) Result(row int) api.ImportResult {
 	return im.rowResult(row, &im.steps[row])
 }
+
+// HasStockMoved reports whether another caller changed the stock of a row's SKU between the plan and the row's count. The
+// difference between Before and After of the row's result then includes that change.
+func (im *Import) HasStockMoved(row int) bool { return im.steps[row].hasStockMoved }
 
 // ResultIfSkippedOrInvalid reports whether a row is skipped or invalid regardless of the state of its SKU. If so, it
 // also returns the row's result.

@@ -79,7 +79,11 @@ func ExportValues(s *api.SKU, exportedAt api.Time, zone *time.Location) []any {
 		if at == 0 {
 			return ""
 		}
-		return at.Time().In(zone).Format("2006-01-02T15:04:05.000Z07:00")
+		local := at.Time().In(zone)
+		if local.Year() > 9999 { // An import could not read that year.
+			return at.String()
+		}
+		return local.Format("2006-01-02T15:04:05.000Z07:00")
 	}
 	// Units that can only be backordered must not become the initial stock of a SKU that is created from the export.
 	inStock := max(0, s.Available-s.BackorderLimit-s.Short)

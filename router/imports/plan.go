@@ -126,6 +126,8 @@ type step struct {
 	unknownOutcome error
 	// unitsBelowZero is the number of units by which the movements since the count exceed it. After is then 0.
 	unitsBelowZero int64
+	// hasStockMoved reports that the count has left another stock level than the plan predicted.
+	hasStockMoved bool
 }
 
 // currentSKU is the state of an existing SKU before the import.

@@ -24,9 +24,9 @@ type Config struct {
 
 	Cluster func() *clusterconfig.Cluster
 	// ChangeCluster changes the cluster configuration. It works only on the leader of shard 0.
-	ChangeCluster func(context.Context, clusterconfig.Change) (*clusterconfig.Cluster, error)
+	ChangeCluster func(context.Context, clusterconfig.Change) (clusterconfig.Transition, error)
 	// RequestChange is like ChangeCluster, but forwards the change to the leader of shard 0.
-	RequestChange func(context.Context, clusterconfig.Change) (*clusterconfig.Cluster, error)
+	RequestChange func(context.Context, clusterconfig.Change) (clusterconfig.Transition, error)
 	AdoptCluster  func(*clusterconfig.Cluster) error
 	Replica       func(allocator.ShardID) *Replica // Returns nil if the shard has no local replica.
 	Copy          func(allocator.ShardID) *Copy    // Returns nil if the node has no usable state of the shard.

@@ -417,7 +417,8 @@ func (r *restoreRun) stopSales() (*clusterconfig.Cluster, error) {
 func (r *restoreRun) requestChange(change clusterconfig.Change) (*clusterconfig.Cluster, error) {
 	ctx, cancel := context.WithTimeout(r.ctx, leaderWaitTimeout)
 	defer cancel()
-	return r.service.cfg.RequestChange(ctx, change)
+	changed, err := r.service.cfg.RequestChange(ctx, change)
+	return changed.After, err
 }
 
 // loadShard streams a snapshot to the leader of a shard, and waits until the shard has loaded it. It returns a

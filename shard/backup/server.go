@@ -226,11 +226,11 @@ func (s *server) setHashSecret(req request) ([]byte, error) {
 		return nil, errors.New("the hash secret has the wrong length")
 	}
 	change := clusterconfig.BackupSettingsChange([16]byte(req.Secret), req.AnchorShards, req.WasSplit, req.SplitTo, req.BackupAt)
-	c, err := s.cfg.ChangeCluster(ctx, change.WithBackupID(req.RestoreID))
+	changed, err := s.cfg.ChangeCluster(ctx, change.WithBackupID(req.RestoreID))
 	if err != nil {
 		return nil, err
 	}
-	return c.Encode(), nil
+	return changed.After.Encode(), nil
 }
 
 // serveAdoptCluster adopts the configuration that contains the backup's hash secret. It responds only when no

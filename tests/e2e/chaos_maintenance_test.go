@@ -35,6 +35,7 @@ type maintenanceRun struct {
 	random      *rand.Rand
 	auditedSKUs []string // The test has created each of these SKUs once, just before a step.
 	probeCount  int
+	warehouse   *restockingWarehouse
 }
 
 // startMaintenanceRun grows a cluster in three zones, and starts the campaign.
@@ -50,6 +51,7 @@ func startMaintenanceRun(t *testing.T, seed uint64, mayKill bool) *maintenanceRu
 	campaign := newCampaign(t, seed, cluster.routers, true)
 	m.chaosTest = &chaosTest{t: t, seed: seed, nodes: cluster.nodes, routers: cluster.routers, campaign: campaign}
 	campaign.start()
+	m.warehouse = startRestocking(t, cluster.routers)
 	m.operator.waitForGate(cluster.routers[0])
 	return m
 }
@@ -93,7 +95,7 @@ func (m *maintenanceRun) runRandomSteps(duration time.Duration) {
 }
 
 // finish checks that every router sells, also after the failure that the cluster claims to tolerate. It then stops the
-// campaign, with all nodes running.
+// campaign, with all nodes running, and checks the audit log.
 func (m *maintenanceRun) finish() {
 	m.expectEveryRouterSells()
 	victims := m.tolerableFailure()
@@ -105,6 +107,7 @@ func (m *maintenanceRun) finish() {
 	m.waitForProgress()
 	m.campaign.stop()
 	m.campaign.nodes = m.nodes
+	m.warehouse.expectAuditLogHasEachRestock(m.t)
 }
 
 // tolerableFailure returns the nodes of a zone if the status says that the cluster survives its loss, and otherwise one

@@ -42,7 +42,7 @@ func TestChaos(t *testing.T) {
 		m.finish()
 		m.verifyWithRecovery(m.cluster)
 	})
-	// A kill may lose the newest audit records, which Raft does not replicate.
+	// A kill may lose the newest response counts, which Raft does not replicate.
 	t.Run("maintenance without kills", func(t *testing.T) {
 		m := startMaintenanceRun(t, seed, false)
 		m.sellOut()

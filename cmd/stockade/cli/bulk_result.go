@@ -37,7 +37,7 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	}
 	isAllIncluded := r.IncludedInCount == r.Total // An undo skips the SKUs whose count includes the change.
 	if r.ID != "" && r.Changed > 0 && !isAllIncluded {
-		fmt.Fprintf(w, "To undo this change, run: stockade sku undo %s\n", r.ID)
+		fmt.Fprintf(w, "To undo this change, run: stockade sku undo %s\n", wording.ShellOperand(r.ID))
 	}
 }
 

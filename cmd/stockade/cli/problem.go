@@ -17,6 +17,7 @@ import (
 	"stockade/allocator"
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/settings"
+	"stockade/internal/wording"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 )
@@ -46,23 +47,12 @@ var adviceByCode = map[string]string{
 func (t errorTranslator) formatProblem(p *admin.Problem) string {
 	advice := FormatAdvice(p.Code, p.Hint)
 	if t.sku != "" && p.Hint == nil {
-		advice = strings.Replace(advice, "SKU", QuoteForShell(t.sku), 1)
+		advice = strings.Replace(advice, "SKU", wording.ShellWord(t.sku), 1)
 	}
 	if t.generatedIdempotencyKey != "" {
 		advice = t.retryAdvice()
 	}
 	return WithAdvice(p.OneLine(t.flagOrArgumentName), advice)
-}
-
-// plainShellWord matches the arguments that need no quotes in a shell.
-var plainShellWord = regexp.MustCompile(`^[\w./:@+-]+$`)
-
-// QuoteForShell returns an argument as the user must type it.
-func QuoteForShell(argument string) string {
-	if plainShellWord.MatchString(argument) {
-		return argument
-	}
-	return "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
 }
 
 // FormatAdvice returns the flags that a hint names or, without a hint, the advice for an error code. It returns "" if

@@ -202,7 +202,7 @@ func examineDataDisk(m *machineInfo) Finding {
 	)
 	free, size := wording.Size(m.freeDiskBytes), wording.Size(m.diskBytes)
 	switch {
-	case errors.Is(m.dataDirErr, syscall.ENOSPC), m.diskBytes > 0 && m.freeDiskBytes < diagnose.FullDiskFreeBytes:
+	case errors.Is(m.dataDirErr, syscall.ENOSPC), diagnose.IsDiskFull(m.freeDiskBytes, m.diskBytes):
 		return newFinding(LevelProblem, freeUpSpace, "the disk for %s is full: %s of %s free", m.dataDir, free, size).
 			withRemedy("StockadeDiskFull", "df -h")
 	case errors.Is(m.dataDirErr, errFsyncTimeout):

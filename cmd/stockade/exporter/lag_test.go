@@ -83,6 +83,38 @@ func TestLagIsAgeOfOldestUndeliveredEvent(t *testing.T) {
 	})
 }
 
+// TestStuckExporterRaisesTheAlert lets the stream fail at the same event in every attempt. StockadeEventsBehind fires once the
+// lag exceeds a minute.
+func TestStuckExporterRaisesTheAlert(t *testing.T) {
+	for name, getStuck := range map[string]func(context.Context) error{
+		"the client retries by itself": func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		},
+		"the client gives up": func(context.Context) error { return errors.New("unreadable event") },
+	} {
+		simtime.Test(t, func(t *testing.T) {
+			last := api.Event{Cursor: "c", Type: api.EventReserved, Timestamp: api.TimeOf(time.Now())}
+			stream := func(ctx context.Context, _ string) iter.Seq2[api.Event, error] {
+				return func(yield func(api.Event, error) bool) {
+					if yield(last, nil) {
+						yield(api.Event{}, getStuck(ctx))
+					}
+				}
+			}
+			exporter := &Exporter{StreamEvents: stream, Sink: new(scriptedExport), Log: slog.New(slog.DiscardHandler)}
+			go func() { _ = exporter.Run(t.Context()) }() // Run returns nil when the test ends.
+			for stuckFor := time.Minute; stuckFor <= 5*time.Minute; stuckFor += time.Minute {
+				time.Sleep(time.Minute)
+				synctest.Wait()
+				if lag := exporter.currentLag(); lag != stuckFor {
+					t.Errorf("%s: the lag is %v, want %v", name, lag, stuckFor)
+				}
+			}
+		})
+	}
+}
+
 // lockedSink is a destination to which another process writes until it freezes.
 type lockedSink struct {
 	scriptedExport

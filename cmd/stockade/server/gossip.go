@@ -215,7 +215,9 @@ func (g *gossipService) startForRouter(ctx context.Context, s *Service) error {
 	err := retryUntilSuccess(ctx, discoveryRetryInterval, func() (err error) {
 		cluster, err = gossip.DiscoverClusterID(ctx, g.settings.List("join"))
 		return err
-	}, func(err error) { s.log.Warn("cluster not found yet", "error", err) })
+	}, func(err error) {
+		s.log.Warn("cluster not found yet; if its nodes have moved or were removed, update the setting join and restart", "error", err)
+	})
 	if err != nil {
 		return err
 	}

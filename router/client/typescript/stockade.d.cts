@@ -740,12 +740,12 @@ export interface Note {
   /** The `Request-Id` of the request. */
   request_id: string
   /**
-   * The previous values of the fields that changed. Absent if the object was created. For a request that changed many
-   * SKUs, `before` and `after` are present only in a list for one SKU, and contain that SKU's values where they are
-   * known.
+   * The previous values of the fields that this request changed, where they are known. Absent if the object was
+   * created. For a request that changed many SKUs, `before` and `after` are present only in a list for one SKU, and
+   * contain that SKU's values where they are known.
    */
   before?: Record<string, unknown>
-  /** The new values of the fields that changed. Absent if the object was deleted. */
+  /** The new values of the fields that this request changed, where they are known. Absent if the object was deleted. */
   after?: Record<string, unknown>
   /**
    * Additional information about the change, such as a quantity, a reference or a reason. `GET /v1/diary` describes the
@@ -758,6 +758,12 @@ export interface Note {
    * succeeds has its own entry.
    */
   unknown?: boolean
+  /**
+   * `true` if the request changed nothing, because an earlier request had already made the change, usually with the
+   * same idempotency key. In a list for one SKU, also `true` if that holds only for this SKU. Skip such entries when
+   * you add up quantities, unless the earlier request has no entry or an unknown outcome.
+   */
+  replayed?: boolean
   /**
    * `true` if the entry may not concern the SKU that you asked for. The request changed more than 100 SKUs, and their
    * complete list is not available. Releases before format 6 wrote no lists, and a node whose history file is full can
@@ -4019,12 +4025,17 @@ export class Stockade {
    * Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and the
    * values before and after it. The audit log is not restored from backups.
    *
+   * `before` and `after` never include another caller's change. A value is omitted if a concurrent change hides it. The
+   * `detail` still has the request's own quantity. A PUT whose previous values are hidden has only the old `version` in
+   * `before`, and its whole policy in `after`. A PUT or PATCH that timed out, and the replay of a PUT, have the
+   * request's body in `detail`.
+   *
    * The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does not
    * cover rejected requests or ordinary reservation requests.
    *
    * In a list for one SKU, an import has the old and the new `on_hand`, and the settings that it applied. A batch of
-   * counts has only the new `on_hand`. If that value is missing, the count timed out and may not have been applied. An
-   * inventory count that you send through the API is also listed if it confirms the stock, or if it is a retry.
+   * counts has only the new `on_hand`. An inventory count that you send through the API is also listed if it confirms
+   * the stock.
    *
    * The `detail` of a request for many SKUs describes the whole request, such as its `delta`. It also has these fields:
    *
@@ -4034,6 +4045,7 @@ export class Stockade {
    *   them.
    * - `outcome_unknown` is the number of SKUs that timed out, and may or may not have been changed. They count in
    *   `refused`. In the list for such a SKU, the entry has `unknown`, and no `before` or `after`.
+   * - `replayed_skus` is the number of changed SKUs that an earlier attempt had already changed.
    * - `id` is the ID for an undo. Entries with the same ID are attempts of one change, which was applied to each SKU
    *   only once.
    *

@@ -16,14 +16,14 @@ const done = {
   restock: (n) => [`Restocked ${units(n.detail?.quantity ?? 0)}`],
   adjust: (n) => [`Adjusted stock by ${count(n.detail?.delta ?? 0)}${shortfallNote(n.detail)}`], count: (n) => [`Counted ${units(n.detail?.counted ?? 0)}`],
   move: (n) => [`Moved ${units(n.detail?.quantity ?? 0)} to ${n.detail?.to_sku}`],
-  put_sku: (n) => [n.before ? `Updated policy (${changes(n)})` : 'Created'], patch_sku: (n) => [`Updated policy (${changes(n)})`], release: () => ['Released a reservation'],
+  put_sku: (n) => [n.before ? updatedPolicy(n) : 'Created'], patch_sku: (n) => [updatedPolicy(n)], release: () => ['Released a reservation'],
   reset_buyer: () => ['Reset a buyer’s limit'], ship_sku: () => ['Marked as shipped'], import_skus: (n) => [`Imported ${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')}${n.detail?.delivery ? ` (restock ${n.detail.delivery})` : ''}${shippedNote(n.detail)}${rejectedNote(n.detail)}`], counts_batch: (n) => [`Counted ${units((n.detail?.counts ?? 0) - (n.detail?.refused ?? 0), 'SKU')}${rejectedNote(n.detail)}`],
   reset_buyers: (n) => [`Reset all buyers’ limits${n.detail?.limit_group ? ` (limit group ${n.detail.limit_group})` : ''}`],
   clear_waitlist: (n) => [`Cleared the waitlist${n.detail?.canceled ? ` (${entryCount(n.detail.canceled)})` : ''}`],
   change_skus: (n) => [many(n) + rejectedNote(n.detail)], undo_change: (n) => [`Undo: ${many(n)}${rejectedNote(n.detail)}`],
-  stop_sales: (n) => [n.detail ? many(n) : 'Stopped all sales', true], resume_sales: () => ['Resumed all sales'],
+  stop_sales: (n) => [n.detail?.paused ? many(n) : 'Stopped all sales', true], resume_sales: () => ['Resumed all sales'],
   drain_node: (n) => [`Drained node ${n.target.node}`], undrain_node: (n) => [`Undrained node ${n.target.node}`], replace_node: (n) => [`Started replacing node ${n.target.node}`], remove_node: (n) => [`Removed node ${n.target.node}`],
-  handoff_shard: (n) => [`Transferred leadership of shard ${n.target.shard}`], put_token: (n) => [`${n.after?.name ? 'Created' : n.unknown ? 'Created or updated' : 'Updated'} token ${n.target.token}`], revoke_token: (n) => [`Revoked token ${n.target.token}`],
+  handoff_shard: (n) => [`Transferred leadership of shard ${n.target.shard}`], put_token: (n) => [`${n.after?.name ? 'Created' : n.unknown || n.replayed ? 'Created or updated' : 'Updated'} token ${n.target.token}`], revoke_token: (n) => [`Revoked token ${n.target.token}`],
   delete_sku: () => ['Deleted'], erase_buyer: () => ['Erased a buyer’s personal data'], set_returns_for: (n) => [`Set the return window to ${duration(1000 * n.detail.seconds)}`], split_cluster: () => ['Split the cluster'], upgrade_cluster: () => ['Finalized the upgrade'],
   reenter: (n) => [`Submitted ${units(n.detail?.orders ?? 0, 'order')} for re-entry`],
   advance_time: (n) => [n.detail?.seconds ? `Moved shard time forward by ${duration(1000 * n.detail.seconds)}` : 'Checked shard time, which did not lag'],
@@ -33,6 +33,7 @@ const done = {
   backup: () => ['Created a backup'], restore: () => ['Restored a backup'],
 };
 
+const outcomeNote = (n) => (n.unknown ? ' (timed out, outcome unknown)' : n.replayed ? ' (repeated request, no further change)' : '');
 const shortfallNote = (detail) => (detail?.allow_negative ? ' (shortfall allowed)' : '');
 const shippedNote = (detail) => (detail?.shipped ? `, ${units(detail.shipped)} marked as shipped` : '');
 const movementTime = ({detail}) => (detail?.happened_at ? `Happened at ${stamp(detail.happened_at)}` : '');
@@ -44,6 +45,7 @@ function rejectedNote(detail) {
 }
 
 const changes = (n) => rulesInWords(Object.fromEntries(Object.keys({...n.before, ...n.after}).filter((k) => k !== 'version').map((k) => [k, n.after?.[k] ?? null])));
+const updatedPolicy = (n) => (changes(n) ? `Updated policy (${changes(n)})` : 'Updated policy');
 
 // many says what was done with one SKU or many by one request.
 function many({detail: d}) {
@@ -84,7 +86,7 @@ const listedSKUs = (n) => (Array.isArray(n.detail?.skus) ? n.detail.skus : undef
 const skuOf = (n) => n.target.sku ?? (listedSKUs(n)?.length === 1 ? listedSKUs(n)[0] : undefined);
 
 // told says in words what a note is about, why it was done if somebody said so, and whether it surely was.
-export const told = (n) => [(done[n.operation]?.(n) ?? [n.operation.replaceAll('_', ' ')])[0], n.detail?.reason || n.detail?.reference].filter(Boolean).join(': ') + (n.unknown ? ' (timed out, outcome unknown)' : '');
+export const told = (n) => [(done[n.operation]?.(n) ?? [n.operation.replaceAll('_', ' ')])[0], n.detail?.reason || n.detail?.reference].filter(Boolean).join(': ') + outcomeNote(n);
 
 // concernsSales tells whether a note is about more than who may do what.
 export const concernsSales = (n) => !/token$|^demo$/.test(n.operation);

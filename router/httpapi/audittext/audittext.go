@@ -2,6 +2,7 @@
 package audittext
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -51,6 +52,14 @@ type detail struct {
 func detailOf(entry *api.Note) (d detail) {
 	_ = json.Unmarshal(entry.Detail, &d) // Many entries have no detail.
 	return d
+}
+
+// ReplayMark is the field of an entry's detail that marks a replay.
+const ReplayMark = "replayed"
+
+// HasReplayMark reports whether the detail of an entry marks it as a replay.
+func HasReplayMark(detail json.RawMessage) bool {
+	return bytes.Contains(detail, []byte(ReplayMark)) && ParseFields(detail)[ReplayMark] == "true"
 }
 
 // IsCreation reports whether an entry records a request that created one SKU.
@@ -137,7 +146,7 @@ func RequestDetail(entry *api.Note) Fields {
 	if len(d.SKUs) > 0 { // A restore has the number of SKUs under the same name.
 		delete(fields, "skus")
 	}
-	for _, name := range []string{"refused", "reasons", "allow_negative", "import", "more_skus"} {
+	for _, name := range []string{"refused", "reasons", "allow_negative", "import", "more_skus", ReplayMark} {
 		delete(fields, name)
 	}
 	return fields

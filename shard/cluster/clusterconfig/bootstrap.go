@@ -33,7 +33,7 @@ type clusterFormation struct {
 	clusterChanged     chan struct{}              // Closed when cluster is replaced.
 	err                error                      // Set if the cluster cannot form.
 	done               chan struct{}              // Closed when cluster or err is set.
-	changeHandler      func(context.Context, Change) (*Cluster, error)
+	changeHandler      func(context.Context, Change) (Transition, error)
 	fetchConfig        func(context.Context, Member) // nil until the node has started its replicas.
 	peerAddresses      func() []Peer                 // nil until the node has connected to the other members.
 }
@@ -84,6 +84,8 @@ type response struct {
 	// Peers holds the addresses at which the responding node currently dials the other members. It is set only in the
 	// response to a clusterRequest, and not by older releases.
 	Peers []Peer `json:"Peers,omitzero"`
+	// Previous is the configuration to which a Change was applied. Older releases do not set it.
+	Previous *Cluster `json:"Previous,omitzero"`
 }
 
 // handleHello processes the hello message of another node, and responds with this node's own.

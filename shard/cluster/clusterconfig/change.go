@@ -79,6 +79,12 @@ type Change struct {
 	IfSalesVersion uint64 `json:"IfSalesVersion,omitzero"`
 }
 
+// Transition is the outcome of a Change. The two configurations are equal if the change had no effect.
+type Transition struct {
+	Before *Cluster // It is nil if the leader of shard 0 runs an older release.
+	After  *Cluster
+}
+
 // FinishRemovalChange returns the change that deletes a removed node from the configuration, once the node has no
 // replicas left.
 func FinishRemovalChange(id shardrpc.NodeID) Change { return Change{Op: opFinishRemoval, Node: id} }

@@ -31,6 +31,11 @@ func (change *Change) requestID() string {
 	return hex.EncodeToString(hash.Sum(nil)[:requestIDBytes])
 }
 
+// HasApplied reports whether the configuration has recorded a request with the idempotency key and the content of change.
+func (c *Cluster) HasApplied(change Change) bool {
+	return change.IdempotencyKey != "" && slices.Contains(c.RecentChangeRequestIDs, change.requestID())
+}
+
 // Version returns a number that increases with every request to stop or resume sales. It is never 0.
 func (s SalesState) Version() uint64 { return s.StopResumeRequestCount + 1 }
 
@@ -44,8 +49,7 @@ func (c *Cluster) checkAndRecordRequest(change Change, next *Cluster) (*Cluster,
 		return next, nil
 	}
 	hasEffect := next != c
-	id := change.requestID()
-	if change.IdempotencyKey != "" && slices.Contains(c.RecentChangeRequestIDs, id) {
+	if c.HasApplied(change) {
 		rotatesLeader := change.Op == SetPreferredLeader && change.Node == "" // This change has an effect every time.
 		if hasEffect && !rotatesLeader {
 			return nil, Reject("a request with this Idempotency-Key was already applied, and a later request has " +
@@ -66,7 +70,7 @@ func (c *Cluster) checkAndRecordRequest(change Change, next *Cluster) (*Cluster,
 	}
 	if change.IdempotencyKey != "" {
 		retained := c.RecentChangeRequestIDs[max(0, len(c.RecentChangeRequestIDs)-MaxRequestIDs+1):]
-		next.RecentChangeRequestIDs = append(slices.Clone(retained), id)
+		next.RecentChangeRequestIDs = append(slices.Clone(retained), change.requestID())
 	}
 	return next, nil
 }

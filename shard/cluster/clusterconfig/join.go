@@ -16,7 +16,7 @@ var ErrNotLeader = errors.New("the node is not the leader of shard 0")
 
 // SetChangeHandler sets the function that executes the changes that other processes request. It must be called
 // before RegisterHandlers.
-func (m *Manager) SetChangeHandler(change func(context.Context, Change) (*Cluster, error)) {
+func (m *Manager) SetChangeHandler(change func(context.Context, Change) (Transition, error)) {
 	m.formation.changeHandler = change
 }
 
@@ -61,22 +61,24 @@ func (f *clusterFormation) handleChange(ctx context.Context, change Change) (res
 	if from, ok := ctx.Value(peerConnKey{}).(PeerConn); ok && change.Token.Name != "" && from.IsUnauthenticated() {
 		return response{}, Reject("node %s does not accept API token changes from a process without a certificate: send the request to a node or router that runs with --certs", f.self.ID)
 	}
-	c, err := f.changeHandler(ctx, change)
-	return response{helloMessage: helloMessage{Member: f.self}, Cluster: c}, err
+	t, err := f.changeHandler(ctx, change)
+	return response{helloMessage: helloMessage{Member: f.self}, Cluster: t.After, Previous: t.Before}, err
 }
 
-// RequestChange sends a change to each node in turn until one applies or rejects it. It returns the resulting
-// configuration.
-func RequestChange(ctx context.Context, d Dialer, nodes []Peer, change Change) (*Cluster, error) {
+// RequestChange sends a change to each node in turn until one applies or rejects it.
+func RequestChange(ctx context.Context, d Dialer, nodes []Peer, change Change) (Transition, error) {
 	errs := []error{errors.New("no node could apply the cluster change")}
 	for _, node := range nodes {
-		c, err := requestCluster(ctx, d, node, pathChange, change)
-		if _, rejection := errors.AsType[*RejectedError](err); err == nil || rejection {
-			return c, err
+		resp, err := requestCluster(ctx, d, node, pathChange, change)
+		if err == nil {
+			return Transition{Before: resp.Previous, After: resp.Cluster}, nil
+		}
+		if _, rejection := errors.AsType[*RejectedError](err); rejection {
+			return Transition{}, err
 		}
 		errs = append(errs, fmt.Errorf("node %s at %s: %w", node.ID, node.Addr, err))
 	}
-	return nil, errors.Join(errs...)
+	return Transition{}, errors.Join(errs...)
 }
 
 // CheckMemberAddress returns an error if a node that wants to join does not respond at its advertised address. Such
@@ -127,9 +129,9 @@ func (m *Manager) requestMembership(ctx context.Context, c *Cluster) (*Cluster, 
 	}
 	self := m.Self()
 	err := m.retry(ctx, "the node has not joined cluster "+c.ID, func() error {
-		next, err := RequestChange(ctx, m.dialer, m.locateMembers(ctx, c), Change{Op: Join, Node: self.ID, Member: self})
+		joined, err := RequestChange(ctx, m.dialer, m.locateMembers(ctx, c), Change{Op: Join, Node: self.ID, Member: self})
 		if err == nil {
-			c = next
+			c = joined.After
 		}
 		return err
 	})

@@ -16,7 +16,7 @@ func TestJoinFindsMovedLeader(t *testing.T) {
 		check(t, errs[1])
 		follower := nodes[1]
 		defer follower.stop(t)
-		follower.SetChangeHandler(func(context.Context, Change) (*Cluster, error) { return nil, ErrNotLeader })
+		follower.SetChangeHandler(func(context.Context, Change) (Transition, error) { return Transition{}, ErrNotLeader })
 
 		nodes[0].stop(t)
 		cfg := h.config("n1")

@@ -60,17 +60,17 @@ func Inspect(path string) (DirInfo, bool, error) {
 func FetchCluster(ctx context.Context, d Dialer, nodes []Peer, revision uint64) (*Cluster, error) {
 	errs := []error{errors.New("no node returned a cluster configuration")}
 	for _, node := range nodes {
-		c, err := requestCluster(ctx, d, node, pathCluster, clusterRequest{revision})
+		resp, err := requestCluster(ctx, d, node, pathCluster, clusterRequest{revision})
 		if err == nil {
-			return c, nil
+			return resp.Cluster, nil
 		}
 		errs = append(errs, fmt.Errorf("node %s at %s: %w", node.ID, node.Addr, err))
 	}
 	return nil, errors.Join(errs...)
 }
 
-// requestCluster sends a request to a node, and returns the validated configuration in the response.
-func requestCluster(ctx context.Context, d Dialer, node Peer, path string, request any) (*Cluster, error) {
+// requestCluster sends a request to a node, and validates the configuration in the response.
+func requestCluster(ctx context.Context, d Dialer, node Peer, path string, request any) (*response, error) {
 	resp, err := callPeer(ctx, d, node, path, request)
 	if err != nil {
 		return nil, err
@@ -78,5 +78,5 @@ func requestCluster(ctx context.Context, d Dialer, node Peer, path string, reque
 	if resp.Cluster == nil {
 		return nil, errors.New("the response contains no cluster configuration")
 	}
-	return resp.Cluster, resp.Cluster.validate("the returned cluster configuration")
+	return resp, resp.Cluster.validate("the returned cluster configuration")
 }

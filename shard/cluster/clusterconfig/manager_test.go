@@ -33,12 +33,13 @@ type testNetwork struct {
 }
 
 // applyChange stands in for the leader of shard 0.
-func (h *testNetwork) applyChange(_ context.Context, change Change) (*Cluster, error) {
-	next, err := h.current.Load().ApplyChange(change)
+func (h *testNetwork) applyChange(_ context.Context, change Change) (Transition, error) {
+	current := h.current.Load()
+	next, err := current.ApplyChange(change)
 	if err == nil {
 		h.current.Store(next)
 	}
-	return next, err
+	return Transition{Before: current, After: next}, err
 }
 
 func newTestNetwork(t *testing.T, names ...string) *testNetwork {

@@ -86,7 +86,10 @@ func (unauthenticatedConn) IsUnauthenticated() bool { return true }
 // cannot change tokens but can make other changes.
 func TestTokenChangesRequireCertificate(t *testing.T) {
 	a := newClusterFormation(twoNodeConfig(), sampleCluster().Members[0], sampleCluster())
-	a.changeHandler = func(_ context.Context, change Change) (*Cluster, error) { return a.cluster.ApplyChange(change) }
+	a.changeHandler = func(_ context.Context, change Change) (Transition, error) {
+		next, err := a.cluster.ApplyChange(change)
+		return Transition{Before: a.cluster, After: next}, err
+	}
 	for _, op := range []Op{CreateToken, SetToken, RevokeToken} {
 		_, err := a.handleChange(WithPeerConn(t.Context(), unauthenticatedConn{}), Change{Op: op, Token: sampleToken("shop")})
 		if _, rejection := errors.AsType[*RejectedError](err); !rejection || !strings.Contains(err.Error(), "--certs") {

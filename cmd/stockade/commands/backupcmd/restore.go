@@ -205,7 +205,7 @@ func (r *restore) showSalesAndNextCommand(w io.Writer, restored *api.Restored) {
 	if cluster.SalesStopped == nil {
 		fmt.Fprintln(w, "  stockade cluster stop-sales")
 	}
-	backup := cli.QuoteForShell(r.path)
+	backup := wording.ShellWord(r.path)
 	if strings.HasPrefix(r.path, "/dev/") { // A pipe cannot be read again.
 		backup = "BACKUP"
 	}

@@ -178,7 +178,7 @@ event exporter's file, or from your own records.
 Next, start a new cluster (docs/operations/restore.md), and run:
   stockade restore --stop-sales %[1]s
   stockade reenter %[1]s %[1]s.*.jsonl
-`, cli.QuoteForShell(path))
+`, wording.ShellWord(path))
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
+	"stockade/internal/wording"
 	"stockade/router/api"
 )
 
@@ -70,7 +71,7 @@ func checkSKUCanHaveOrders(cmd *cobra.Command, name string) error {
 	}
 	if len(sku.Components) > 0 {
 		return fmt.Errorf("cannot search for the bundle %s, because orders list only its components; pass a component, such as --sku %s",
-			name, sku.Components[0].SKU)
+			name, wording.ShellWord(sku.Components[0].SKU))
 	}
 	return nil
 }

@@ -256,7 +256,7 @@ func runBulkJob(
 	defer func() { _ = response.Close() }()
 	retry := "run the command again"
 	if key != "" {
-		retry += " with --idempotency-key " + key
+		retry += " with --idempotency-key " + wording.ShellWord(key)
 	}
 	var r api.BulkResult
 	for lines := json.NewDecoder(response); !r.Done; {

@@ -83,6 +83,8 @@ func formatSKUChange(sku string, entry *api.Note) string {
 		return "timed out, so the outcome is unknown"
 	case entry.SKUUncertain:
 		return "may not concern this SKU"
+	case entry.Replayed:
+		return "replay, no further change"
 	case source != "" && source != sku: // The values of a move are those of its source.
 		return "received units from " + source
 	case audittext.IsCreation(entry):

@@ -14,6 +14,7 @@ func TestShowSKUChanges(t *testing.T) {
 		`{"detail":{"delta":-1,"changed":120,"refused":3,"more_skus":20}}`:       "\t-\tchanged 120, delta -1, rejected 3\n",
 		`{"target":{"sku":"cup"},"before":{"on_hand":5},"after":{"on_hand":4}}`:  "\treceived units from cup\t",
 		`{"detail":{"delta":-1,"undo":"k"}}`:                                     "\treverted the change \"k\"\t",
+		`{"replayed":true,"detail":{"quantity":50,"replayed":true}}`:             "\treplay, no further change\tquantity 50\n",
 		`{"sku_uncertain":true}`:                                                 "may not concern this SKU",
 
 		`{"operation":"put_sku","after":{"on_hand":5,"paused":false}}`:       "\tCreation\tcreated with on_hand 5\t",

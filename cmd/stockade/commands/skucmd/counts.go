@@ -73,7 +73,7 @@ func showCountNotes(w io.Writer, count *api.CountRequest, sku *api.SKU) {
 	}
 	if hasTime && sku.Committed > 0 { // A count without a time would not absorb the shipment.
 		fmt.Fprintf(w, "\nThe stock on hand includes %s. If some had left before the count, and you do not report each shipment, run:\n"+
-			"  stockade sku ship %s --sold-before TIME --happened-at %s\n",
-			wording.Count(sku.Committed, "committed unit"), cli.QuoteForShell(sku.SKU), sku.LastCountedAt)
+			"  stockade sku ship --sold-before TIME --happened-at %s %s\n",
+			wording.Count(sku.Committed, "committed unit"), sku.LastCountedAt, wording.ShellOperand(sku.SKU))
 	}
 }

@@ -88,7 +88,7 @@ func TestSingleCountExplainsItsResult(t *testing.T) {
 		{"a result of 0", timed, 0, 0, at, ""},
 		{"a later count", timed, 50, 2, at + 1, "not in effect"},
 		{"an older node", timed, 50, 2, 0, ""},
-		{"unshipped orders", timed, 30, 2, at, "stockade sku ship 'R&D' --sold-before TIME --happened-at " + at.String()},
+		{"unshipped orders", timed, 30, 2, at, "stockade sku ship --sold-before TIME --happened-at " + at.String() + " 'R&D'"},
 	} {
 		sku := api.SKU{SKU: "R&D", AsOf: at + 2, LastCountedAt: c.lastCountedAt}
 		sku.OnHand, sku.Committed = c.onHand, c.committed

@@ -51,7 +51,7 @@ namespace Stockade;
  * @phpstan-type ImportReading array{parts?: list<ImportPart>, columns?: list<ImportColumn>}
  * @phpstan-type LateReturn array{id: string, status: 'confirmed', lines: list<HeldLine>, shipped?: list<HeldLine>, returned?: list<HeldLine>}
  * @phpstan-type Line array{sku: string, quantity: int}
- * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool, sku_uncertain?: bool}
+ * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool, replayed?: bool, sku_uncertain?: bool}
  * @phpstan-type Notes array{data: list<Note>, next_cursor: string | null, silent: list<string>}
  * @phpstan-type Period array{since: string, until: string}
  * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, kind?: 'rejected' | 'temporary' | 'unknown' | 'invalid', sku?: string, requested?: int, available?: int, limit?: int, opens_at?: string, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>, reading?: ImportReading, hint?: Hint, recovery_cursor?: string}
@@ -1885,12 +1885,17 @@ class Stockade extends Client
      * Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and
      * the values before and after it. The audit log is not restored from backups.
      *
+     * `before` and `after` never include another caller's change. A value is omitted if a concurrent change hides it.
+     * The `detail` still has the request's own quantity. A PUT whose previous values are hidden has only the old
+     * `version` in `before`, and its whole policy in `after`. A PUT or PATCH that timed out, and the replay of a PUT,
+     * have the request's body in `detail`.
+     *
      * The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does not
      * cover rejected requests or ordinary reservation requests.
      *
      * In a list for one SKU, an import has the old and the new `on_hand`, and the settings that it applied. A batch of
-     * counts has only the new `on_hand`. If that value is missing, the count timed out and may not have been applied.
-     * An inventory count that you send through the API is also listed if it confirms the stock, or if it is a retry.
+     * counts has only the new `on_hand`. An inventory count that you send through the API is also listed if it confirms
+     * the stock.
      *
      * The `detail` of a request for many SKUs describes the whole request, such as its `delta`. It also has these
      * fields:
@@ -1901,6 +1906,7 @@ class Stockade extends Client
      *   them.
      * - `outcome_unknown` is the number of SKUs that timed out, and may or may not have been changed. They count in
      *   `refused`. In the list for such a SKU, the entry has `unknown`, and no `before` or `after`.
+     * - `replayed_skus` is the number of changed SKUs that an earlier attempt had already changed.
      * - `id` is the ID for an undo. Entries with the same ID are attempts of one change, which was applied to each SKU
      *   only once.
      *

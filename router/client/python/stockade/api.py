@@ -775,12 +775,13 @@ class Note(TypedDict):
     request_id: str
     """The `Request-Id` of the request."""
     before: NotRequired[dict[str, Any]]
-    """The previous values of the fields that changed. Absent if the object was created. For a request that changed many
-    SKUs, `before` and `after` are present only in a list for one SKU, and contain that SKU's values where they are
-    known.
+    """The previous values of the fields that this request changed, where they are known. Absent if the object was
+    created. For a request that changed many SKUs, `before` and `after` are present only in a list for one SKU, and
+    contain that SKU's values where they are known.
     """
     after: NotRequired[dict[str, Any]]
-    """The new values of the fields that changed. Absent if the object was deleted."""
+    """The new values of the fields that this request changed, where they are known. Absent if the object was deleted.
+    """
     detail: NotRequired[dict[str, Any]]
     """Additional information about the change, such as a quantity, a reference or a reason. `GET /v1/diary` describes
     the details of a request for many SKUs.
@@ -789,6 +790,11 @@ class Note(TypedDict):
     """`true` if the request timed out, so its outcome is unknown. In a list for one SKU, also `true` if only the change
     of that SKU timed out. Repeated timeouts with the same idempotency key produce only one entry. A retry that succeeds
     has its own entry.
+    """
+    replayed: NotRequired[bool]
+    """`true` if the request changed nothing, because an earlier request had already made the change, usually with the
+    same idempotency key. In a list for one SKU, also `true` if that holds only for this SKU. Skip such entries when you
+    add up quantities, unless the earlier request has no entry or an unknown outcome.
     """
     sku_uncertain: NotRequired[bool]
     """`true` if the entry may not concern the SKU that you asked for. The request changed more than 100 SKUs, and their
@@ -3827,12 +3833,17 @@ class Stockade(Client):
         Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and
         the values before and after it. The audit log is not restored from backups.
 
+        `before` and `after` never include another caller's change. A value is omitted if a concurrent change hides it.
+        The `detail` still has the request's own quantity. A PUT whose previous values are hidden has only the old
+        `version` in `before`, and its whole policy in `after`. A PUT or PATCH that timed out, and the replay of a PUT,
+        have the request's body in `detail`.
+
         The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does
         not cover rejected requests or ordinary reservation requests.
 
         In a list for one SKU, an import has the old and the new `on_hand`, and the settings that it applied. A batch of
-        counts has only the new `on_hand`. If that value is missing, the count timed out and may not have been applied.
-        An inventory count that you send through the API is also listed if it confirms the stock, or if it is a retry.
+        counts has only the new `on_hand`. An inventory count that you send through the API is also listed if it
+        confirms the stock.
 
         The `detail` of a request for many SKUs describes the whole request, such as its `delta`. It also has these
         fields:
@@ -3843,6 +3854,7 @@ class Stockade(Client):
           sending them.
         - `outcome_unknown` is the number of SKUs that timed out, and may or may not have been changed. They count in
           `refused`. In the list for such a SKU, the entry has `unknown`, and no `before` or `after`.
+        - `replayed_skus` is the number of changed SKUs that an earlier attempt had already changed.
         - `id` is the ID for an undo. Entries with the same ID are attempts of one change, which was applied to each SKU
           only once.
 
@@ -5285,12 +5297,17 @@ class AsyncStockade(AsyncClient):
         Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and
         the values before and after it. The audit log is not restored from backups.
 
+        `before` and `after` never include another caller's change. A value is omitted if a concurrent change hides it.
+        The `detail` still has the request's own quantity. A PUT whose previous values are hidden has only the old
+        `version` in `before`, and its whole policy in `after`. A PUT or PATCH that timed out, and the replay of a PUT,
+        have the request's body in `detail`.
+
         The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does
         not cover rejected requests or ordinary reservation requests.
 
         In a list for one SKU, an import has the old and the new `on_hand`, and the settings that it applied. A batch of
-        counts has only the new `on_hand`. If that value is missing, the count timed out and may not have been applied.
-        An inventory count that you send through the API is also listed if it confirms the stock, or if it is a retry.
+        counts has only the new `on_hand`. An inventory count that you send through the API is also listed if it
+        confirms the stock.
 
         The `detail` of a request for many SKUs describes the whole request, such as its `delta`. It also has these
         fields:
@@ -5301,6 +5318,7 @@ class AsyncStockade(AsyncClient):
           sending them.
         - `outcome_unknown` is the number of SKUs that timed out, and may or may not have been changed. They count in
           `refused`. In the list for such a SKU, the entry has `unknown`, and no `before` or `after`.
+        - `replayed_skus` is the number of changed SKUs that an earlier attempt had already changed.
         - `id` is the ID for an undo. Entries with the same ID are attempts of one change, which was applied to each SKU
           only once.
 
