@@ -177,7 +177,6 @@ func TestBuyerUsage(t *testing.T) {
 		}
 		counted(buyer, 0)
 	}
-
 }
 
 // TestReturnWithWrongBuyerInFormat3 covers the only format in which a return relies on the buyer's home shard.

@@ -56,7 +56,8 @@ type clusterManager struct {
 // Cluster returns the newest cluster configuration that the node knows.
 func (m *clusterManager) Cluster() *clusterconfig.Cluster { return m.clusterConfig.Cluster() }
 
-// Change changes the cluster configuration and returns the result. If this node does not lead shard 0, it forwards
+// Change changes the cluster configuration and returns it from before and after the change.
+// If this node does not lead shard 0, it forwards
 // the change to the other nodes. The error is a clusterconfig.RejectedError if the change is invalid.
 func (m *clusterManager) Change(ctx context.Context, change clusterconfig.Change) (clusterconfig.Transition, error) {
 	changed, err := m.changeAsLeader(ctx, change)

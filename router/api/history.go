@@ -182,7 +182,7 @@ type Note struct {
 	// the same idempotency key that also timed out are not listed separately. In a list for one SKU, it is also true
 	// if only the change of that SKU timed out.
 	Unknown bool `json:"unknown,omitzero"`
-	// Replayed reports whether the request changed nothing, because an earlier request had already made the change.
+	// Replayed reports whether the change was already in effect, usually through an earlier attempt of the request.
 	// In a list for one SKU, it is also true if that holds only for this SKU.
 	Replayed bool `json:"replayed,omitzero"`
 	// SKUUncertain reports whether the entry may not concern the SKU that you asked for. The request changed more

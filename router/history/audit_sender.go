@@ -49,10 +49,11 @@ func (w *AuditWrite) awaitSettled(ctx context.Context) bool {
 	defer cancel()
 	select {
 	case <-w.settled:
-		return true
 	case <-ctx.Done():
-		return false
 	}
+	w.sender.mu.Lock()
+	defer w.sender.mu.Unlock()
+	return w.isSettled()
 }
 
 func (w *AuditWrite) isSettled() bool {
@@ -62,6 +63,7 @@ func (w *AuditWrite) isSettled() bool {
 // settle ends the wait for the record, and reports any copies that it will never get.
 func (w *AuditWrite) settle() {
 	switch {
+	case w.record.isAboutConnection(): // A node that is cut off reports all others as down.
 	case w.storedCopies == 0:
 		w.sender.failures.lost.Inc()
 		w.log(slog.LevelError, "the audit log entry is lost, because no node has acknowledged it")
@@ -87,8 +89,8 @@ func (w *AuditWrite) estimateBytes() int {
 // auditSender sends the audit records of a process to all nodes. It has at most one request in flight to each node, so
 // that concurrent records share a commit, and a slow node occupies only one connection.
 //
-// A node that fails a request misses that request's records and its backlog. A retry could reach the node after a
-// restart, when the node no longer knows which buyers it has just erased.
+// A node that fails a request misses that request's records. A retry could reach the node after a restart, when the
+// node no longer knows which buyers it has just erased.
 type auditSender struct {
 	nodes    func() map[shardrpc.NodeID]shardrpc.Node
 	log      *slog.Logger
@@ -152,11 +154,11 @@ func (s *auditSender) backlogOf(id shardrpc.NodeID, node shardrpc.Node) *auditBa
 	return s.backlogs[id]
 }
 
-// sendBacklog sends batches to a node. It returns when the backlog is empty, which is also the case after a failure.
+// sendBacklog sends batches to a node. It returns when the backlog is empty.
 func (s *auditSender) sendBacklog(id shardrpc.NodeID, node shardrpc.Node) {
 	for writes := s.takeBacklog(id); len(writes) > 0; writes = s.takeBacklog(id) {
 		err := storeOnNode(node, writes)
-		s.noteResult(id, writes, err == nil)
+		s.noteResult(writes, err == nil)
 	}
 }
 
@@ -192,14 +194,10 @@ func storeOnNode(node shardrpc.Node, writes []*AuditWrite) error {
 	return nil
 }
 
-// noteResult records whether a node has stored a batch. After a failure, it drops the node's backlog too.
-func (s *auditSender) noteResult(id shardrpc.NodeID, writes []*AuditWrite, wasStored bool) {
+// noteResult records whether a node has stored a batch.
+func (s *auditSender) noteResult(writes []*AuditWrite, wasStored bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !wasStored {
-		writes = append(writes, s.backlogs[id].writes...)
-		*s.backlogs[id] = auditBacklog{}
-	}
 	for _, write := range writes {
 		wasSettled := write.isSettled()
 		write.pendingCopies--

@@ -32,7 +32,7 @@ type auditFailures struct {
 func newAuditFailures() auditFailures {
 	failures := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "stockade_audit_log_write_failures_total",
-		Help: "Audit log entries of this process that two nodes did not have in time for the response (late), that only one of several nodes has stored (one_copy), or that no node has acknowledged (lost).",
+		Help: "Audit log entries of this process that two nodes did not have in time for the response (late), that only one of several nodes has stored (one_copy), or that no node has acknowledged (lost). A late entry can also count under another outcome.",
 	}, []string{"outcome"})
 	return auditFailures{
 		byOutcome: failures,

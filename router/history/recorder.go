@@ -418,9 +418,9 @@ func (r *Recorder) auditNodeConnectionChanges() {
 		wasConnected, known := r.wasNodeConnected[id]
 		r.wasNodeConnected[id] = down.IsZero()
 		isReporter = isReporter && (!down.IsZero() || r.cfg.ProcessName < string(id))
-		n := AuditRecord{Op: "node_up", At: time.Now().UnixMilli(), Target: map[string]string{"node": string(id)}}
+		n := AuditRecord{Op: opNodeUp, At: time.Now().UnixMilli(), Target: map[string]string{"node": string(id)}}
 		if !down.IsZero() {
-			n.Op = "node_down"
+			n.Op = opNodeDown
 			n.At = down.UnixMilli()
 		}
 		n.ID = n.Op + " " + string(id)

@@ -146,6 +146,14 @@ type AuditRecord struct {
 	SKULookup *SKULookup `json:"sku_lookup,omitempty"`
 }
 
+// These are the operations of the records that no request has caused.
+const (
+	opNodeUp   = "node_up"
+	opNodeDown = "node_down"
+)
+
+func (a *AuditRecord) isAboutConnection() bool { return a.Op == opNodeUp || a.Op == opNodeDown }
+
 // namesSKU reports whether the record itself names a SKU, and whether the request has changed further SKUs that the
 // record does not name.
 func (a *AuditRecord) namesSKU(sku string) (named, hasUnnamed bool) {

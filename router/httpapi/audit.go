@@ -37,6 +37,8 @@ type requestRecord struct {
 	auditDetail   any  // The data that those values do not show.
 	isReplay      bool // The change had already been made, so this request changed nothing.
 	hadNoEffect   bool // The request changed nothing, and needs no entry in the audit log.
+
+	knowsPreviousConfig bool // The leader has returned the cluster configuration from before the change.
 }
 
 // beginAudit makes the response wait for the request's entry in the audit log. It returns an error if the process is
@@ -125,10 +127,15 @@ func (c *call) markReplay() {
 	c.record.isReplay = c.idempotencyKey != ""
 }
 
-// noteNoEffect records that the requested state was already in effect. With an idempotency key, the request may be the
-// retry of one whose process failed before it stored the entry, so it counts as a replay.
+// markIfRetry marks the entry of a route that stores no idempotency key. A request that has a key, and whose change was
+// already in effect, may be the retry of one whose process failed before it stored its entry.
+func (c *call) markIfRetry(wasInEffect bool) {
+	c.record.isReplay = wasInEffect && c.idempotencyKey != ""
+}
+
+// noteNoEffect records that the requested state was already in effect. Only a possible retry then gets an entry.
 func (c *call) noteNoEffect() {
-	c.record.isReplay = c.idempotencyKey != ""
+	c.markIfRetry(true)
 	c.record.hadNoEffect = !c.record.isReplay
 }
 

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"reflect"
 	"slices"
 	"strconv"
 
@@ -108,15 +109,12 @@ func (c *call) noteDeletion(deleted *allocator.BucketReport) {
 	}
 }
 
-// notePut records what a PUT has changed. previous is the SKU as it was read before the request, or nil. Readers take an
-// entry without old values for a creation, so every other entry has at least the old version.
-func (c *call) notePut(body *api.PutSKURequest, previous *allocator.BucketReport, result *router.SKUChangeResult, err error) {
+// notePut records what a PUT has changed. previous is the SKU as it was read before the request, or nil. Readers take new
+// values without old ones for a creation, so a replacement has at least the old version.
+func (c *call) notePut(previous *allocator.BucketReport, result *router.SKUChangeResult, err error) {
 	switch {
 	case err != nil || result.Replayed: // The result does not show which version the request has stored.
 		c.record.auditDetail = json.RawMessage(bytes.Clone(c.body.Bytes()))
-		if previous != nil && body.OnHand == nil && !c.ifNoneMatch {
-			c.noteValues(map[string]uint64{"version": previous.Policy.PublicVersion()}, nil)
-		}
 	case result.Created:
 		c.noteValues(nil, skuState{OnHand: int64(max(0, result.Put.OnHand)), skuSettings: settingsSetBy(result.Put, result.Version)})
 	case previous != nil && previous.Policy.PublicVersion()+1 == result.Version:
@@ -134,6 +132,8 @@ func (c *call) notePatch(result *router.SKUChangeResult, err error) {
 	}
 	previous := settingsOf(result.Previous)
 	c.noteValues(previous, settingsSetBy(result.Put, previous.Version+1))
+	changesOnlyVersion := reflect.DeepEqual(previous, settingsSetBy(result.Put, previous.Version))
+	c.markIfRetry(changesOnlyVersion)
 }
 
 // notePause records what a pause or resume has changed. read is the SKU as it was read before the request, or nil.
@@ -225,6 +225,7 @@ func (c *call) noteRelease(read *allocator.Reservation, result *allocator.Result
 // noteConfigChange records what the request has changed in the cluster configuration.
 func (c *call) noteConfigChange(change router.ConfigChange) {
 	c.record.isReplay = change.IsReplay
+	c.record.knowsPreviousConfig = change.Before != nil
 	if state := c.route.auditedConfig; state != nil && change.Before != nil {
 		c.noteValues(state(c, change.Before), state(c, change.After))
 	}

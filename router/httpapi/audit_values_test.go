@@ -144,6 +144,8 @@ func TestReplaysAreMarked(t *testing.T) {
 		{"POST", "/v1/skus/mug/count", `{"counted":7,"booked":10}`},
 		{"POST", "/v1/skus/mug/ship", `{"sold_before":"2026-01-01T00:00:00Z"}`},
 		{"POST", "/v1/skus/mug/pause", ""},
+		{"PATCH", "/v1/skus/mug", `{"max_per_buyer":2}`},
+		{"POST", "/v1/skus/import?delivery=D1", `{"sku":"mug","on_hand":4}`},
 		{"DELETE", "/v1/skus/mug/buyers", ""},
 		{"DELETE", "/v1/skus/mug/waitlist", ""},
 		{"POST", "/v1/bulk", `{"skus":["mug"],"delta":5}`},
@@ -169,6 +171,20 @@ func TestReplaysAreMarked(t *testing.T) {
 				t.Errorf("the %s attempt of %s %s has the entry %+v, want one that is marked only for the replay", id, row.method, row.path, entry)
 			}
 		}
+	}
+}
+
+// TestResumptionIsRecordedBesideOlderLeader resumes sales through a stale process, whose leader returns no previous configuration.
+func TestResumptionIsRecordedBesideOlderLeader(t *testing.T) {
+	h := newHarness(t)
+	h.enableAuditLog()
+	h.members.omitsPrevious = true
+	stale := h.members.cluster
+	h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
+	h.members.staleCluster = stale
+	h.do("POST", "/v1/cluster/resume-sales", "", "Request-Id: resume").wantStatus(http.StatusOK)
+	if entry := h.auditEntry("resume", ""); entry == nil || entry.Replayed {
+		t.Errorf("the resumption has the entry %+v, want an ordinary one", entry)
 	}
 }
 

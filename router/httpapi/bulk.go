@@ -290,6 +290,7 @@ func (c *call) clearWriteDeadline() {
 
 // writeBulkResult sends the final result as the last progress line or as the whole response.
 func (c *call) writeBulkResult(result *api.BulkResult) error {
+	c.ctx = context.WithoutCancel(c.ctx) // The change has ignored the deadline, which may have passed.
 	c.announceOutcome(http.StatusOK)
 	if c.wantsProgressStream() {
 		c.sendProgressLine(result)

@@ -302,7 +302,7 @@ func describeOutcome(n *api.Note) string {
 	case n.SKUUncertain:
 		return "May not include this SKU"
 	case n.Replayed:
-		return "Replay, no further change"
+		return "Replay, already applied"
 	}
 	return ""
 }

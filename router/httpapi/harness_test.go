@@ -222,7 +222,8 @@ type fakeMembers struct {
 	mu      sync.Mutex
 	cluster *clusterconfig.Cluster
 	// staleCluster is what this process knows until its next change, if it is set.
-	staleCluster *clusterconfig.Cluster
+	staleCluster  *clusterconfig.Cluster
+	omitsPrevious bool // The leader runs a release that does not return the configuration from before a change.
 }
 
 func newFakeMembers(version format.Version) *fakeMembers {
@@ -252,6 +253,9 @@ func (m *fakeMembers) Change(_ context.Context, change clusterconfig.Change) (cl
 	next, err := current.ApplyChange(change)
 	if err == nil {
 		m.cluster = next
+	}
+	if m.omitsPrevious {
+		current = nil
 	}
 	return clusterconfig.Transition{Before: current, After: next}, err
 }

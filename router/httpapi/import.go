@@ -211,7 +211,12 @@ func newImportAuditDetail(im *imports.Import, s *api.ImportSummary) *importAudit
 		}
 	}
 	for i := range im.File.Rows {
-		l.addImportResult(new(im.Result(i)), im.HasStockMoved(i))
+		row := im.Result(i)
+		if row.Outcome == api.ImportSame && im.RepeatsDelivery(i) {
+			l.add(row.SKU)
+			l.markLastAsReplay()
+		}
+		l.addImportResult(&row, im.HasStockMoved(i))
 	}
 	return l
 }

@@ -35,7 +35,7 @@ func putSKU(c *call, body *api.PutSKURequest) error {
 	result, err := c.Router.PutSKU(c.ctx, &router.PutSKURequest{
 		SKU: c.pathArgs[0], Key: c.idempotencyKey, IfMatch: c.ifMatch, IfNoneMatch: c.ifNoneMatch, PutSKURequest: *body,
 	})
-	c.notePut(body, previous, &result, err)
+	c.notePut(previous, &result, err)
 	return c.readBackAndWriteSKU(result, err)
 }
 
@@ -161,7 +161,7 @@ func shipSoldUnitsOfSKU(c *call, body *api.ShipSKURequest) error {
 	result, err := c.Router.ShipSold(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
 	// The shards store no key for a cutoff in the past, so only the units show that such a request is a retry.
 	hadShipped := isPredicted && units == 0 && previous != nil && previous.ShipmentsReported && body.SoldBefore.Time().Before(began)
-	c.record.isReplay = err == nil && hadShipped && c.idempotencyKey != ""
+	c.markIfRetry(err == nil && hadShipped)
 	return c.finishStockChange(previous, stockEffect{shipped: units}, result, err)
 }
 
@@ -271,6 +271,7 @@ func resetBuyerUsage(c *call, _ *struct{}) error {
 	usage, err := c.Router.ReadOrResetBuyerUsage(c.ctx, &anchor, c.pathArgs[1], true)
 	if err == nil {
 		c.noteValues(map[string]int64{"counted": usage.Counted}, map[string]int64{"counted": 0})
+		c.markIfRetry(usage.Counted == 0)
 	}
 	return c.writeNoContentOrFail(err)
 }
@@ -357,5 +358,6 @@ func eraseBuyer(c *call, body *api.EraseBuyerRequest) error {
 	}
 	result := api.ErasedBuyer{Erased: erased, Silent: append([]string{}, c.History.EraseBuyer(c.ctx, body.BuyerID)...)}
 	c.record.auditDetail = result
+	c.markIfRetry(erased == 0)
 	return c.writeJSONOrFail(&result, nil)
 }

@@ -30,7 +30,7 @@ func (c *call) setSalesStopped(stop bool) error {
 	wasInEffect := c.Router.ClusterConfig().Sales.Generation.Stopped() == stop
 	sales, err := c.Router.SetSales(c.ctx, request)
 	// The values alone are not enough, because they are also equal after the router has retried its own change.
-	if err == nil && wasInEffect && c.record.after == nil {
+	if err == nil && wasInEffect && c.record.knowsPreviousConfig && c.record.after == nil {
 		c.noteNoEffect()
 	}
 	if rejection, ok := errors.AsType[*clusterconfig.RejectedError](err); ok && rejection.SalesVersionMismatch {

@@ -151,6 +151,7 @@ func (im *Import) applyPutAndRestock(ctx context.Context, s *step, sku, key stri
 		}
 		s.restock = nil
 		s.applied.RestockedAt = result.At
+		s.repeatsDelivery = result.Replayed
 		s.applied.Unsettled = s.applied.Unsettled || result.Replayed
 		if result.Replayed && s.Rules == "" && s.Outcome == api.ImportChanged {
 			s.Outcome = api.ImportSame
@@ -169,6 +170,9 @@ func (im *Import) Result(row int) api.ImportResult {
 // HasStockMoved reports whether another caller changed the stock of a row's SKU between the plan and the row's count. The
 // difference between Before and After of the row's result then includes that change.
 func (im *Import) HasStockMoved(row int) bool { return im.steps[row].hasStockMoved }
+
+// RepeatsDelivery reports whether an earlier attempt had added the units of a row's delivery.
+func (im *Import) RepeatsDelivery(row int) bool { return im.steps[row].repeatsDelivery }
 
 // ResultIfSkippedOrInvalid reports whether a row is skipped or invalid regardless of the state of its SKU. If so, it
 // also returns the row's result.

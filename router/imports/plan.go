@@ -128,6 +128,8 @@ type step struct {
 	unitsBelowZero int64
 	// hasStockMoved reports that the count has left another stock level than the plan predicted.
 	hasStockMoved bool
+	// repeatsDelivery reports that the SKU had already received the row's delivery.
+	repeatsDelivery bool
 }
 
 // currentSKU is the state of an existing SKU before the import.

@@ -93,6 +93,7 @@ func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 				s.Warning = repeatedDatedRestockWarning
 			}
 			s.restock = nil
+			s.repeatsDelivery = true
 		case deliveries[i].Restocked:
 			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s was already restocked under the reference %q with a quantity other than %d. "+
 				"If this is another delivery, use a new reference. To correct the earlier one, undo its import and import this file again", lines[i].SKU, im.RestockReference, lines[i].Quantity)}

@@ -73,8 +73,9 @@ func sendRestock(t *testing.T, address, key string, attempt int) (isAcknowledged
 }
 
 // expectAuditLogHasEachRestock stops the warehouse. Each acknowledged restock must have an entry, unless a router has
-// reported a failure to store it. At most one entry of a restock may claim that it has added the unit.
-func (w *restockingWarehouse) expectAuditLogHasEachRestock(t *testing.T) {
+// reported its loss. After kills, a report that the entry lacked copies counts too. At most one entry of a restock may claim
+// that it has added the unit.
+func (w *restockingWarehouse) expectAuditLogHasEachRestock(t *testing.T, hadKills bool) {
 	t.Helper()
 	close(w.stop)
 	w.running.Wait()
@@ -93,14 +94,16 @@ func (w *restockingWarehouse) expectAuditLogHasEachRestock(t *testing.T) {
 	}
 	failures := w.readLoggedFailures(t)
 	for _, key := range w.acknowledged {
-		isReported := slices.ContainsFunc(failures, func(line string) bool { return strings.Contains(line, key+".") })
+		isReported := slices.ContainsFunc(failures, func(line string) bool {
+			return strings.Contains(line, key+".") && (hadKills || strings.Contains(line, "is lost"))
+		})
 		if entryCounts[key] == 0 && !isReported || claims[key] > 1 {
 			t.Errorf("%s has %d entries, of which %d are neither a replay nor of unknown outcome; want at least 1 and at most 1",
 				key, entryCounts[key], claims[key])
 		}
 	}
-	if len(w.acknowledged) == 0 {
-		t.Error("no restock was acknowledged")
+	if 2*len(claims) <= len(w.acknowledged) { // Only a fault leaves a restock with nothing but a replay.
+		t.Errorf("%d of %d acknowledged restocks have an ordinary entry, want most of them", len(claims), len(w.acknowledged))
 	}
 	t.Logf("%d acknowledged restocks have %d entries, and the routers logged %d failures", len(w.acknowledged), len(entries), len(failures))
 }

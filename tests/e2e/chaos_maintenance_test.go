@@ -107,7 +107,7 @@ func (m *maintenanceRun) finish() {
 	m.waitForProgress()
 	m.campaign.stop()
 	m.campaign.nodes = m.nodes
-	m.warehouse.expectAuditLogHasEachRestock(m.t)
+	m.warehouse.expectAuditLogHasEachRestock(m.t, m.operator.mayKill)
 }
 
 // tolerableFailure returns the nodes of a zone if the status says that the cluster survives its loss, and otherwise one

@@ -34,10 +34,10 @@ type errorTranslator struct {
 // argumentByField maps API fields to the names of the corresponding arguments in usage lines.
 var argumentByField = map[string]string{"sku": "SKU", "buyer": "BUYER", "quantity": "UNITS", "id": "ID"}
 
-// adviceByCode names the settings and commands that resolve an error. The word SKU is a placeholder.
+// adviceByCode names the settings and commands that resolve an error. The word SKU is a placeholder for the last argument.
 var adviceByCode = map[string]string{
 	problems.Unauthorized:            "to send a token, set STOCKADE_TOKEN or --token",
-	problems.ShipmentsNeverReported:  "to mark sales as shipped, run: stockade sku ship SKU --sold-before TIME --happened-at TIME",
+	problems.ShipmentsNeverReported:  "to mark sales as shipped, run: stockade sku ship --sold-before TIME --happened-at TIME SKU",
 	api.ImportWarningShortfall:       "to list all shortfalls, run: stockade sku list --filter shortfall",
 	allocator.CodeSKUOnSale.String(): "related command: stockade sku pause SKU",
 	allocator.CodeSKUExists.String(): "related commands: stockade sku set, stockade sku restock, stockade sku count",
@@ -47,7 +47,7 @@ var adviceByCode = map[string]string{
 func (t errorTranslator) formatProblem(p *admin.Problem) string {
 	advice := FormatAdvice(p.Code, p.Hint)
 	if t.sku != "" && p.Hint == nil {
-		advice = strings.Replace(advice, "SKU", wording.ShellWord(t.sku), 1)
+		advice = strings.Replace(advice, "SKU", wording.ShellOperand(t.sku), 1)
 	}
 	if t.generatedIdempotencyKey != "" {
 		advice = t.retryAdvice()

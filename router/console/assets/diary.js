@@ -16,7 +16,7 @@ const done = {
   restock: (n) => [`Restocked ${units(n.detail?.quantity ?? 0)}`],
   adjust: (n) => [`Adjusted stock by ${count(n.detail?.delta ?? 0)}${shortfallNote(n.detail)}`], count: (n) => [`Counted ${units(n.detail?.counted ?? 0)}`],
   move: (n) => [`Moved ${units(n.detail?.quantity ?? 0)} to ${n.detail?.to_sku}`],
-  put_sku: (n) => [n.before ? updatedPolicy(n) : 'Created'], patch_sku: (n) => [updatedPolicy(n)], release: () => ['Released a reservation'],
+  put_sku: (n) => [n.before || (n.detail && n.detail.on_hand === undefined) ? updatedPolicy(n) : 'Created'], patch_sku: (n) => [updatedPolicy(n)], release: () => ['Released a reservation'],
   reset_buyer: () => ['Reset a buyer’s limit'], ship_sku: () => ['Marked as shipped'], import_skus: (n) => [`Imported ${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')}${n.detail?.delivery ? ` (restock ${n.detail.delivery})` : ''}${shippedNote(n.detail)}${rejectedNote(n.detail)}`], counts_batch: (n) => [`Counted ${units((n.detail?.counts ?? 0) - (n.detail?.refused ?? 0), 'SKU')}${rejectedNote(n.detail)}`],
   reset_buyers: (n) => [`Reset all buyers’ limits${n.detail?.limit_group ? ` (limit group ${n.detail.limit_group})` : ''}`],
   clear_waitlist: (n) => [`Cleared the waitlist${n.detail?.canceled ? ` (${entryCount(n.detail.canceled)})` : ''}`],
@@ -33,7 +33,7 @@ const done = {
   backup: () => ['Created a backup'], restore: () => ['Restored a backup'],
 };
 
-const outcomeNote = (n) => (n.unknown ? ' (timed out, outcome unknown)' : n.replayed ? ' (repeated request, no further change)' : '');
+const outcomeNote = (n) => (n.unknown ? ' (timed out, outcome unknown)' : n.replayed ? ' (replay, already applied)' : '');
 const shortfallNote = (detail) => (detail?.allow_negative ? ' (shortfall allowed)' : '');
 const shippedNote = (detail) => (detail?.shipped ? `, ${units(detail.shipped)} marked as shipped` : '');
 const movementTime = ({detail}) => (detail?.happened_at ? `Happened at ${stamp(detail.happened_at)}` : '');

@@ -64,7 +64,11 @@ func HasReplayMark(detail json.RawMessage) bool {
 
 // IsCreation reports whether an entry records a request that created one SKU.
 func IsCreation(entry *api.Note) bool {
-	return entry.Operation == "put_sku" && len(entry.Before) == 0
+	if entry.Operation != "put_sku" || len(entry.Before) > 0 {
+		return false
+	}
+	// An entry without values has the request in its detail, where only a creation has on_hand.
+	return len(entry.Detail) == 0 || ParseFields(entry.Detail)["on_hand"] != ""
 }
 
 // IsImportUndo reports whether an entry records the undo of an import.

@@ -84,7 +84,7 @@ func formatSKUChange(sku string, entry *api.Note) string {
 	case entry.SKUUncertain:
 		return "may not concern this SKU"
 	case entry.Replayed:
-		return "replay, no further change"
+		return "replay, already applied"
 	case source != "" && source != sku: // The values of a move are those of its source.
 		return "received units from " + source
 	case audittext.IsCreation(entry):

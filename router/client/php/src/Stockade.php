@@ -1885,17 +1885,18 @@ class Stockade extends Client
      * Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and
      * the values before and after it. The audit log is not restored from backups.
      *
-     * `before` and `after` never include another caller's change. A value is omitted if a concurrent change hides it.
-     * The `detail` still has the request's own quantity. A PUT whose previous values are hidden has only the old
-     * `version` in `before`, and its whole policy in `after`. A PUT or PATCH that timed out, and the replay of a PUT,
-     * have the request's body in `detail`.
+     * `before` and `after` never include another caller's change. A value is omitted if a concurrent change hides it,
+     * which is common while several callers change the stock of one SKU. The `detail` still has the request's own
+     * quantity. A PUT whose previous values are hidden has only the old `version` in `before`, and its whole policy in
+     * `after`. A PUT or PATCH that timed out, and the replay of a PUT, have the request's body in `detail`.
      *
      * The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does not
-     * cover rejected requests or ordinary reservation requests.
+     * cover rejected requests or ordinary reservation requests. The operations `node_down` and `node_up` record that a
+     * node has disconnected or connected, and have an empty `who`.
      *
-     * In a list for one SKU, an import has the old and the new `on_hand`, and the settings that it applied. A batch of
-     * counts has only the new `on_hand`. An inventory count that you send through the API is also listed if it confirms
-     * the stock.
+     * In a list for one SKU, an import has the old and the new `on_hand`, and the settings that it applied. The old
+     * `on_hand` is that of the start of the import. A batch of counts has only the new `on_hand`. An inventory count
+     * that you send through the API is also listed if it confirms the stock.
      *
      * The `detail` of a request for many SKUs describes the whole request, such as its `delta`. It also has these
      * fields:
