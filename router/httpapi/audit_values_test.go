@@ -161,7 +161,7 @@ func TestReplaysAreMarked(t *testing.T) {
 		}
 		for _, id := range []string{"first", "replay"} {
 			headers := []string{"Request-Id: " + id}
-			if !strings.Contains(row.body, "idempotency_key") {
+			if !strings.Contains(row.body, "idempotency_key") && !strings.Contains(row.path, "/import") { // The others have keys of their own.
 				headers = append(headers, "Idempotency-Key: k")
 			}
 			if a := h.do(row.method, row.path, row.body, headers...); a.StatusCode/100 != 2 {
