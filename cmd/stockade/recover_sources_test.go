@@ -124,7 +124,7 @@ func TestRecoveryAndExporterAgree(t *testing.T) {
 func describeChanges(c *missing.Changes) string {
 	var lines []string
 	for _, order := range c.Orders {
-		order.Origin = missing.Origin{}
+		order.Origin, order.ShippedAt, order.ReturnedAt = missing.Origin{}, 0, 0
 		lines = append(lines, fmt.Sprintf("%+v", order))
 	}
 	for _, change := range c.StockChanges {

@@ -95,8 +95,9 @@ func checkReentryOfLists(t *testing.T, backup, open, changed string) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if got := runCLI(t, append([]string{"reenter", "--yes", backup}, lists...)...); got.ExitCode != exitOK {
-			t.Fatalf("reenter exited with %d: %s%s", got.ExitCode, got.Stdout, got.Stderr)
+		got := runCLI(t, append([]string{"reenter", "--yes", backup}, lists...)...)
+		if got.ExitCode != exitError || !strings.Contains(got.Stdout, "all changes of shard 1 since") || strings.Contains(got.Stdout, "UNRESOLVED") {
+			t.Fatalf("reenter exited with %d, want 1, and only a gap for the lost shard: %s%s", got.ExitCode, got.Stdout, got.Stderr)
 		}
 		if ids := testfile.Read(t, backup+"-ids.jsonl"); strings.Count(ids, open) != 2 || strings.Count(ids, changed) != 1 {
 			t.Errorf("the old and new IDs are %s, want %s to be kept and %s to be replaced", ids, open, changed)

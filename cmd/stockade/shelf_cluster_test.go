@@ -20,8 +20,8 @@ import (
 type shelfLevels map[string]int64
 
 type shelfCluster struct {
+	*runningCommand
 	t      *testing.T
-	addrs  addresses
 	levels map[string]shelfLevels // The last result of readLevels for each SKU.
 }
 
@@ -29,8 +29,8 @@ type shelfCluster struct {
 func twinOf(sku string) string { return sku + "-twin" }
 
 func startShelfCluster(t *testing.T, activeShards int) *shelfCluster {
-	args := clitest.WithFreePortFlags("dev", "--nodes", "1", "--shards", "2", "--in-use", strconv.Itoa(activeShards))
-	return &shelfCluster{t: t, addrs: startCLI(t, args...).addrs, levels: map[string]shelfLevels{}}
+	args := clitest.WithFreePortFlags("dev", "--nodes", "1", "--seed", "none", "--shards", "2", "--in-use", strconv.Itoa(activeShards))
+	return &shelfCluster{runningCommand: startCLI(t, args...), t: t, levels: map[string]shelfLevels{}}
 }
 
 func (c *shelfCluster) advanceClock(to time.Time) {

@@ -77,6 +77,8 @@ type shelfShop struct {
 	rnd      *rand.Rand
 	now      time.Time
 	products []*shelfProduct
+	// isBeforeDisaster prevents counts and new products, which a re-entry only lists.
+	isBeforeDisaster bool
 
 	unshipped, shipped []*shelfOrder
 	lastDeadline       time.Time // The order deadline of the last pickup.
@@ -297,6 +299,9 @@ func (s *shelfShop) countUnexplainedShelves() {
 }
 
 func (s *shelfShop) count(products []*shelfProduct) {
+	if s.isBeforeDisaster {
+		return
+	}
 	p := s.write(countPaper)
 	timesDiffer := s.rnd.IntN(3) == 0
 	for _, product := range products {

@@ -8,6 +8,8 @@ package main
 //	shelf_tools_test.go    sends a document through the single routes, a bulk change, an import or the command line
 //	shelf_checks_test.go   has the rules
 //	shelf_cluster_test.go  starts the cluster, sells, and reads the stock
+//	shelf_restore_test.go  destroys the cluster, restores it, and re-enters the missing changes
+//	shelf_export_test.go   runs an exporter for that re-entry, and damages its files
 //
 // Each SKU has a twin, which has the same orders, and gets every document through the single routes.
 
@@ -65,7 +67,7 @@ func TestShelf(t *testing.T) {
 		t.Run(fmt.Sprintf("active shards %d", activeShards), func(t *testing.T) {
 			t.Parallel()
 			rnd := rand.New(rand.NewPCG(testseed.Seed(t, shelfDaysEnv), uint64(activeShards)))
-			s := newShelfSimulation(t, rnd, startShelfCluster(t, activeShards))
+			s := newShelfSimulation(t, rnd, startShelfCluster(t, activeShards), reportsEachOrder, reportsPickups, reportsNothing)
 			for shift := 1; shift <= days*shiftsPerDay; shift++ {
 				s.runShift(shift%shiftsPerWeek == 0 || shift == days*shiftsPerDay)
 			}
@@ -81,13 +83,13 @@ func TestShelf(t *testing.T) {
 	}
 }
 
-func newShelfSimulation(t *testing.T, rnd *rand.Rand, cluster *shelfCluster) *shelfSimulation {
+func newShelfSimulation(t *testing.T, rnd *rand.Rand, cluster *shelfCluster, habits ...shippingHabit) *shelfSimulation {
 	s := &shelfSimulation{
 		t: t, rnd: rnd, cluster: cluster, office: newShelfOffice(), tally: map[string]int{},
 		now: time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, 2),
 	}
 	cluster.advanceClock(s.now)
-	for _, habit := range []shippingHabit{reportsEachOrder, reportsPickups, reportsNothing} {
+	for _, habit := range habits {
 		shop := &shelfShop{habit: habit, rnd: rnd}
 		s.shops = append(s.shops, shop)
 		for range productsPerShop {
@@ -113,7 +115,7 @@ func (s *shelfSimulation) runShift(isClosing bool) {
 	s.doOfficeWork(isClosing)
 	for _, shop := range s.shops {
 		s.checkShelves(shop)
-		if isClosing {
+		if isClosing && !shop.isBeforeDisaster {
 			shop.discontinueProduct()
 			s.cluster.create(shop.addProduct())
 		}

@@ -111,7 +111,7 @@ check_restore() {
   push_busybox
   kubectl -n stockade delete jobs --all --cascade=foreground >/dev/null
   restore_commands 1 3 >collect
-  sh -eu collect >/dev/null || fail "the data was not collected"
+  CLUSTER_ID=$(in_pod cluster status --json | sed -En 's/.*"cluster_id": *"(.{8}).*/\1/p') sh -eu collect >/dev/null || fail "the data was not collected"
   restore_commands 4 4 >start
   head -n 1 start | sh -eu >/dev/null
   supply_empty_volumes

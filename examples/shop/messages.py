@@ -38,7 +38,9 @@ REASONS_FOR_STAFF = {
                              " Any unshipped units were canceled. Accept the return when it arrives.",
     "lines-exceed-reservation": "Nothing was shipped, because the order has just changed in Stockade. Ship it again.",
     "reservation-backordered": "Nothing was shipped, because some units are backordered. Ship when they have arrived.",
-    "reservation-not-found": "Nothing was shipped, because Stockade no longer has this order. Refund it.",
-    "reservation-not-confirmed": "Nothing was shipped, because Stockade has lost this sale in a restore. Refund it.",
+    "reservation-not-found": "Nothing was shipped, because Stockade no longer has this order."
+                             " After a restore, store the new order IDs, and ship it again. Otherwise, refund it.",
+    "reservation-not-confirmed": "Nothing was shipped, because Stockade has lost this sale in a restore."
+                                 " Store the new order IDs, and ship it again. If it has no new ID, refund it.",
     "return-not-recorded": "Stockade did not record the return, because it no longer has this sale. Check the stock.",
 }

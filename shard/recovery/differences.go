@@ -20,6 +20,32 @@ func (s *Shard) newestState() shardState {
 	return s.inBackup
 }
 
+// hasSurvived reports whether the directories have data of the shard from the backup on.
+func (s *Shard) hasSurvived() bool {
+	return s.newest != nil && s.Newest.Index >= s.inBackup.header.Index || len(s.eventsAfterState) > 0
+}
+
+// End is the last change of a shard that the lists include.
+type End struct {
+	Index       uint64
+	At          allocator.Millis
+	LacksEvents bool // The lists may lack earlier changes.
+}
+
+// End returns the end of the shard's surviving data. It returns false if that data does not reach the backup.
+func (s *Shard) End() (End, bool) {
+	end := End{LacksEvents: s.lacksEvents}
+	if state := s.newestState(); state.ledger != nil {
+		end.Index = state.header.Index
+		end.At = state.ledger.LogTime()
+	}
+	if n := len(s.eventsAfterState); n > 0 {
+		end.Index = s.eventsAfterState[n-1].Position.Index
+		end.At = s.eventsAfterState[n-1].At
+	}
+	return end, s.hasSurvived()
+}
+
 // find returns a reservation, or the zero value.
 func (s shardState) find(id allocator.ReservationID) (found allocator.Reservation) {
 	if s.ledger != nil {
@@ -234,8 +260,7 @@ func (r *Recovery) Totals() (all []Total) {
 	for i, s := range r.Shards[:r.Cluster.AnchorShards()] {
 		anchor, state := allocator.ShardID(i), s.newestState()
 		totals := make(map[allocator.SKU]Total)
-		hasSurvived := s.newest != nil && s.Newest.Index >= s.inBackup.header.Index || len(s.eventsAfterState) > 0
-		if hasSurvived && state.ledger != nil {
+		if s.hasSurvived() && state.ledger != nil {
 			for _, sku := range state.ledger.SKUs() {
 				onHand, isTracked := ledger.SettledOnHand(ledgers, anchor, sku)
 				if !isTracked || allocator.AnchorShard(sku, r.Cluster.AnchorShards()) != anchor {

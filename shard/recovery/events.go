@@ -38,6 +38,7 @@ func (r *Recovery) readEvents(nodes []*node) {
 		}
 		covered := s.collectEvents(r.startOfLists())
 		if hole, ok := firstHole(covered, s.inBackup.header.Index); ok && s.inBackup.header.Index > 0 && i < r.Cluster.ActiveShards() {
+			s.lacksEvents = true
 			r.Damage = append(r.Damage, fmt.Errorf("no directory has the events of entries %d to %d of shard %d, so the lists may lack changes",
 				hole.First, hole.Next-1, i))
 		}

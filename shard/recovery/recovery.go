@@ -59,6 +59,7 @@ type Shard struct {
 	// eventsInState has the stock changes and erasures that newestState includes, and eventsAfterState has the later
 	// events of stock, orders and erasures. Both are in the order of the log.
 	eventsInState, eventsAfterState []events.Event
+	lacksEvents                     bool // No directory has the events of some entries after the backup.
 }
 
 // shardState is a state of a shard that no longer changes.

@@ -14,10 +14,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"stockade/cmd/stockade/exporter"
+	"stockade/cmd/stockade/reentry/missing"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/tests/harness/apitest"
 	"stockade/tests/harness/proctest"
@@ -292,14 +296,21 @@ func TestPostgresAfterRestore(t *testing.T) {
 		await.Eventually(t, "the tables have "+want, func() error { return db.compareTotals(t.Context(), want) })
 	}
 
-	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/a", "", map[string]int{"on_hand": 3})
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/a", "", map[string]int{"on_hand": 2})
+	exportUntil("0 confirmed, 0 lost,  sold, 1 SKUs")
+	restock := func(units int64) {
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, node.Ops, "/v1/skus/a/restock", fmt.Sprint(units), api.RestockRequest{Quantity: units})
+	}
+	restock(1)
 	confirm(reserve())
 	open := reserve()
 	command("backup", "--to", backup)
+	restock(4)
 	confirm(open)
 	confirm(reserve())
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/lost", "", map[string]int{"on_hand": 1})
 	exportUntil("3 confirmed, 0 lost, 3 sold, 2 SKUs")
+	db.checkListOfMissingChanges(t, backup)
 
 	node = startTestCluster(t, oneShardLayout).nodes[0]
 	command("restore", "--yes", backup)
@@ -313,6 +324,30 @@ func TestPostgresAfterRestore(t *testing.T) {
 	admin := command("token", "create", "admin", "--role", "admin")
 	token := command("token", "create", "exporter", "--role", "read", "--token", admin)
 	exportUntil("3 confirmed, 1 lost, 3 sold, 1 SKUs", "--token", token)
+}
+
+// checkListOfMissingChanges compares the result of the manual's query with the changes of TestPostgresAfterRestore.
+func (p *postgres) checkListOfMissingChanges(t *testing.T, backup string) {
+	queries := testfile.CodeBlocks(t, "../../docs/selling/postgresql.md", "sql")
+	query := queries[slices.IndexFunc(queries, func(q string) bool { return strings.Contains(q, ":'since'") })]
+	query = strings.ReplaceAll(strings.TrimSuffix(query, ";\n"), ":'since'", "'2020-01-01T00:00:00Z'")
+	db, err := pgx.Connect(t.Context(), p.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close(t.Context())
+	var list string
+	if err := db.QueryRow(t.Context(), "SELECT string_agg(line::text, E'\\n') FROM ("+query+") AS list (line)").Scan(&list); err != nil {
+		t.Fatal(err)
+	}
+	changes, err := missing.Read(t.Context(), backup, []string{testfile.Write(t, "missing.jsonl", list)}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	restocks := changes.StockChanges
+	if len(changes.Orders) != 2 || len(restocks) != 1 || restocks[0].Units != 4 || restocks[0].At == 0 || len(changes.Listed) > 0 {
+		t.Errorf("the list\n%s\nyields %+v, want two orders and the restock of 4 units with its time", list, changes)
+	}
 }
 
 // compareTotals returns an error unless the numbers of orders, sold units and SKUs are as described in want.

@@ -18,6 +18,8 @@ import (
 // serve S3 itself. The test fails if an uploaded object is not a complete backup.
 func startObjectStorage(t *testing.T, bucket string) *httptest.Server {
 	var objects sync.Map // The content of each object, by key.
+	// The recipe must not fetch this newer backup of another cluster.
+	objects.Store("stockade-29990101T000000Z-0ther1d0.backup", []byte("not this cluster's backup"))
 	uploadedAt := time.Now().UTC().Truncate(time.Second)
 	entityTag := func(content []byte) string { return fmt.Sprintf(`"%x"`, md5.Sum(content)) }
 	mux := http.NewServeMux()

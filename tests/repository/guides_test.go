@@ -13,10 +13,11 @@ import (
 
 // blockTests lists the tests that read code blocks from the pages that they name, with the languages that they read.
 var blockTests = map[string][]string{
-	"cmd/stockade/guide_test.go":        {"sh", "json"},
-	"tests/e2e/operations_test.go":      {"sh", "python"},
-	"deploy/kubernetes/test.sh":         {"bash"},
-	"examples/shop/tests/test_guide.py": {"sql", "python"},
+	"cmd/stockade/guide_test.go":          {"sh", "json"},
+	"tests/e2e/operations_test.go":        {"sh", "python"},
+	"deploy/kubernetes/test.sh":           {"bash"},
+	"examples/shop/tests/test_guide.py":   {"sql", "python"},
+	"examples/shop/tests/test_outages.py": {"sql"},
 }
 
 // guideSequels lists the pages outside docs/guides that continue a guide, and are tested like one.

@@ -29,6 +29,15 @@ type File struct {
 	isCheckpointStale bool // The last attempt to store the position failed.
 }
 
+// FileLine is a line of a File.
+type FileLine struct {
+	api.Event
+	// PreviousCursor lets a reader prove that no line is missing. The first line of each write has the cursor of the line
+	// that was written before it, in whichever file. The first line of an export has the cursor at which the export
+	// started, or an empty text if that is unknown. Earlier releases omit the field.
+	PreviousCursor *string `json:"previous_cursor,omitempty"`
+}
+
 // Open implements Sink. It removes an incomplete last line, and rejects a file that contains other data.
 func (f *File) Open(context.Context) (after string, err error) {
 	err = f.acquireLocks()
@@ -69,7 +78,18 @@ func (f *File) Write(_ context.Context, events []api.Event, after string) (Resul
 	if err := f.followRotation(); err != nil {
 		return Result{}, err
 	}
-	if err := appendEvents(f.output, events); err != nil {
+	isFirstWrite := f.position.Cursor == ""
+	if isFirstWrite {
+		f.position.Link = f.InitialCursor
+	}
+	lines := make([]FileLine, len(events))
+	for i := range events {
+		lines[i].Event = events[i]
+	}
+	if len(lines) > 0 && (isFirstWrite || f.position.Link != "") {
+		lines[0].PreviousCursor = new(f.position.Link)
+	}
+	if err := appendEvents(f.output, lines); err != nil {
 		return Result{}, err
 	}
 	info, err := f.output.Stat()
@@ -80,6 +100,9 @@ func (f *File) Write(_ context.Context, events []api.Event, after string) (Resul
 	f.position.FileSize = info.Size()
 	if len(events) > 0 {
 		f.position.LastLine = events[len(events)-1].Cursor
+		f.position.Link = f.position.LastLine
+	} else if isFirstWrite {
+		f.position.Link = cmp.Or(f.InitialCursor, after)
 	}
 	f.savePosition()
 	if f.isCheckpointStale {
@@ -110,6 +133,7 @@ func (f *File) followRotation() error {
 		return cmp.Or(err, errOutputReplaced)
 	}
 	end.Cursor = f.position.Cursor
+	end.Link = f.position.Link
 	f.position = end
 	f.savePosition() // The checkpoint must identify the new file before that file has events.
 	return nil

@@ -1,6 +1,7 @@
 package exporter
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,6 +20,8 @@ import (
 // readers of the output expect an event in every line.
 type fileCheckpoint struct {
 	Cursor string `json:"cursor"`
+	// Link is the next FileLine.PreviousCursor. Unlike LastLine, it survives a rotation. Older releases do not store it.
+	Link string `json:"link,omitempty"`
 	// The other fields describe the output at the cursor. Older releases store only the size.
 	FileSize int64  `json:"file_size"`
 	LastLine string `json:"last_line,omitempty"` // The cursor in the last line.
@@ -53,9 +56,11 @@ func (f *File) recoverPosition() error {
 		}
 	}
 	end.Cursor = checkpoint.resumeCursor(end)
+	end.Link = cmp.Or(end.LastLine, checkpoint.Link, checkpoint.LastLine)
 	if end.LastLine == "" && checkpoint.Inode != end.Inode {
 		if path, renamedEnd, found := f.findRenamedOutput(checkpoint.Inode); found {
 			end.Cursor = checkpoint.resumeCursor(renamedEnd)
+			end.Link = cmp.Or(renamedEnd.LastLine, end.Link)
 			if err := removeIncompleteLine(path); err != nil {
 				return err
 			}

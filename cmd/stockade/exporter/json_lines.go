@@ -9,7 +9,6 @@ import (
 	"os"
 
 	"stockade/internal/atomicfile"
-	"stockade/router/api"
 )
 
 // encodeJSONLines returns one line of JSON for each value.
@@ -30,7 +29,7 @@ func openForAppending(path string) (*os.File, error) {
 }
 
 // appendEvents appends events and calls fsync. It uses one write, so that a truncation cannot split a line.
-func appendEvents(f *os.File, events []api.Event) error {
+func appendEvents[Event any](f *os.File, events []Event) error {
 	lines, err := encodeJSONLines(events)
 	if err != nil || len(lines) == 0 {
 		return err

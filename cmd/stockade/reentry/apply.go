@@ -167,10 +167,10 @@ func (r *run) changeStock(ctx context.Context, step string, isSelected func(unit
 func stockChangeRequest(c *missing.StockChange) admin.Request {
 	key := keyPrefix + c.ID
 	if c.Kind == missing.KindRestock {
-		return post(skuPath(c.SKU, "/restock"), key, api.RestockRequest{Quantity: c.Units, Reference: c.Reference})
+		return post(skuPath(c.SKU, "/restock"), key, api.RestockRequest{Quantity: c.Units, Reference: c.Reference, HappenedAt: c.At})
 	}
 	reason := cmp.Or(c.Reference, "Re-entered after a restore")
-	return post(skuPath(c.SKU, "/adjust"), key, api.AdjustRequest{Delta: c.Units, Reason: reason, AllowNegative: true})
+	return post(skuPath(c.SKU, "/adjust"), key, api.AdjustRequest{Delta: c.Units, Reason: reason, AllowNegative: true, HappenedAt: c.At})
 }
 
 // eraseBuyers repeats the erasures one at a time, because each of them scans all shards.

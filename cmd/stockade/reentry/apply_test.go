@@ -444,3 +444,29 @@ func TestIncompleteErasureIsUnresolved(t *testing.T) {
 		}
 	}
 }
+
+func TestMovementsAreSentWithTheirTime(t *testing.T) {
+	s := newScenario(map[string]int64{"tee": 5})
+	s.stockChange(missing.KindRestock, "tee", 2)
+	s.stockChange(missing.KindAdjust, "tee", -1)
+	s.StockChanges[0].At, s.StockChanges[1].At = 1, 2
+	o := s.order("a", "", missing.OrderLine{SKU: "tee", Sold: 3, Shipped: 2, ReturnedShipped: 1, ReturnedUnshipped: 1})
+	o.ShippedAt, o.ReturnedAt = 3, 4
+	sent := make(map[string]api.Time)
+	s.intercept = func(r admin.Request, apply func() ([]byte, error)) ([]byte, error) {
+		switch body := r.Body.(type) {
+		case api.RestockRequest:
+			sent["restock"] = body.HappenedAt
+		case api.AdjustRequest:
+			sent["adjust"] = body.HappenedAt
+		case api.ActionsRequest:
+			sent[fmt.Sprint(body.Actions[0].Op, " ", body.Actions[0].From)] = body.Actions[0].HappenedAt
+		}
+		return apply()
+	}
+	s.mustApply(t)
+	want := map[string]api.Time{"restock": 1, "adjust": 2, "ship ": 3, "return shipped": 4, "return unshipped": 0}
+	if !reflect.DeepEqual(sent, want) {
+		t.Errorf("the requests have the times %v, want %v", sent, want)
+	}
+}

@@ -195,12 +195,23 @@ var movements = []struct {
 	op        api.ActionOp
 	from      api.ReturnFrom
 	units     func(*missing.OrderLine) int64
+	at        func(*order) api.Time
 }{
-	{"return the unshipped units of", "-unshipped", api.ActionReturn, api.FromUnshipped,
-		func(l *missing.OrderLine) int64 { return l.ReturnedUnshipped }},
-	{"ship", "-ship", api.ActionShip, "", func(l *missing.OrderLine) int64 { return l.Shipped }},
-	{"return the shipped units of", "-return", api.ActionReturn, api.FromShipped,
-		func(l *missing.OrderLine) int64 { return l.ReturnedShipped }},
+	{
+		"return the unshipped units of", "-unshipped", api.ActionReturn, api.FromUnshipped,
+		func(l *missing.OrderLine) int64 { return l.ReturnedUnshipped },
+		func(*order) api.Time { return 0 }, // These units have not moved.
+	},
+	{
+		"ship", "-ship", api.ActionShip, "",
+		func(l *missing.OrderLine) int64 { return l.Shipped },
+		func(o *order) api.Time { return o.ShippedAt },
+	},
+	{
+		"return the shipped units of", "-return", api.ActionReturn, api.FromShipped,
+		func(l *missing.OrderLine) int64 { return l.ReturnedShipped },
+		func(o *order) api.Time { return o.ReturnedAt },
+	},
 }
 
 // shipAndReturn applies the missing shipments and returns of the orders that exist. It leaves an order at its first
@@ -213,7 +224,7 @@ func (r *run) shipAndReturn(ctx context.Context, orders []*order) error {
 			if lines := o.lines(m.units); o.exists() && len(lines) > 0 {
 				moved = append(moved, o)
 				actions = append(actions, api.Action{
-					Op: m.op, ID: o.newID, Lines: lines, From: m.from, IdempotencyKey: keyPrefix + o.ID + m.keySuffix,
+					Op: m.op, ID: o.newID, Lines: lines, From: m.from, HappenedAt: m.at(o), IdempotencyKey: keyPrefix + o.ID + m.keySuffix,
 				})
 			}
 		}

@@ -18,6 +18,8 @@ type PausedSKU struct {
 	SKU     string   `json:"sku"`
 	Reasons []string `json:"reasons"`
 	OnHand  int64    `json:"on_hand"`
+	// WasPaused is true if the SKU was paused in the old cluster too, for example for a recall.
+	WasPaused bool `json:"was_paused,omitzero"`
 	// SourceOnHand is nil if no source states the SKU's stock.
 	SourceOnHand *int64 `json:"source_on_hand,omitempty"`
 }
@@ -46,7 +48,7 @@ func (r *run) pauseDoubtfulSKUs(ctx context.Context) error {
 		if len(reasons) == 0 {
 			return nil
 		}
-		paused[i] = &PausedSKU{SKU: skus[i], Reasons: reasons, OnHand: stock.OnHand}
+		paused[i] = &PausedSKU{SKU: skus[i], Reasons: reasons, OnHand: stock.OnHand, WasPaused: r.PausedSKUs[skus[i]]}
 		if e.total != nil {
 			paused[i].SourceOnHand = &e.total.OnHand
 		}

@@ -15,6 +15,7 @@ import (
 	"stockade/internal/concurrent"
 	"stockade/raftfsm"
 	"stockade/router/api"
+	"stockade/router/diagnose"
 )
 
 // These errors say why a cluster does not accept a re-entry.
@@ -35,8 +36,11 @@ type Plan struct {
 	cluster      API
 	keysExpireAt time.Time // By the local clock. Until then, the cluster has the keys of all earlier runs.
 	progress     *Progress
-	// unpaidBySKU has indexes of Unpaid, oldest first.
+	// unpaidBySKU has indexes of Unpaid. The last one is canceled first.
 	unpaidBySKU map[string][]int
+
+	hasSeveralShards bool            // Several shards are active.
+	allowsBackorders map[string]bool // It has the SKUs of the missing orders that have a backorder limit.
 }
 
 // NewPlan checks that the changes can be applied to a cluster. now is the cluster's current time.
@@ -60,8 +64,10 @@ func NewPlan(ctx context.Context, cluster API, changes *missing.Changes, now tim
 		cluster:      cluster,
 		keysExpireAt: startedAt.Add(timeLeft),
 		progress:     progress,
+
+		hasSeveralShards: len(diagnose.ActiveShards(status)) > 1,
 	}
-	return p, p.findUnpaid(ctx)
+	return p, p.inspectSKUs(ctx)
 }
 
 func readStatus(ctx context.Context, cluster API) (*api.Cluster, error) {
@@ -94,8 +100,8 @@ func checkCluster(status *api.Cluster, backup *raftfsm.BackupHeader) error {
 	return nil
 }
 
-// findUnpaid lists the unpaid reservations of each SKU that may lack units for the missing orders.
-func (p *Plan) findUnpaid(ctx context.Context) error {
+// inspectSKUs reads the SKUs of the missing orders. It lists the unpaid reservations of each SKU that may lack units.
+func (p *Plan) inspectSKUs(ctx context.Context) error {
 	needed, isPaid := make(map[string]int64), make(map[string]bool)
 	for i := range p.Orders {
 		if o := &p.Orders[i]; o.StatusInBackup != api.StatusConfirmed {
@@ -108,20 +114,29 @@ func (p *Plan) findUnpaid(ctx context.Context) error {
 	}
 	skus := slices.Sorted(maps.Keys(needed))
 	open := make([][]api.Reservation, len(skus))
+	hasBackorderLimit := make([]bool, len(skus))
 	p.progress.Start("Checking the stock", len(skus))
 	err := concurrent.ForEach(ctx, admin.MaxConcurrentRequests, len(skus), func(ctx context.Context, i int) error {
 		defer p.progress.Add(1)
 		stock, err := readSKU(ctx, p.cluster, skus[i])
-		if err != nil || stock == nil || stock.Reserved == 0 || stock.Available >= needed[skus[i]] {
+		if err != nil || stock == nil {
 			return err
+		}
+		hasBackorderLimit[i] = stock.BackorderLimit > 0
+		if stock.Reserved == 0 || stock.Available >= needed[skus[i]] {
+			return nil
 		}
 		open[i], err = listReservations(ctx, p.cluster, skuPath(skus[i], "/reservations"), "")
 		return err
 	})
 	p.unpaidBySKU = make(map[string][]int)
+	p.allowsBackorders = make(map[string]bool)
 	indexByID := make(map[string]int)
 	for i, sku := range skus {
-		for _, r := range open[i] {
+		if hasBackorderLimit[i] {
+			p.allowsBackorders[sku] = true
+		}
+		for _, r := range p.sortForCancellation(open[i]) {
 			if r.Status != api.StatusReserved || isPaid[r.ID] {
 				continue
 			}
@@ -133,6 +148,19 @@ func (p *Plan) findUnpaid(ctx context.Context) error {
 		}
 	}
 	return err
+}
+
+// sortForCancellation moves the reservations that have ended in the old cluster to the end of a list, which is oldest first.
+func (p *Plan) sortForCancellation(reservations []api.Reservation) []api.Reservation {
+	var valid, ended []api.Reservation
+	for i := range reservations {
+		if p.EndedUnpaid[reservations[i].ID] {
+			ended = append(ended, reservations[i])
+		} else {
+			valid = append(valid, reservations[i])
+		}
+	}
+	return append(valid, ended...)
 }
 
 // readSKU returns the current state of a SKU, or nil if the SKU does not exist.

@@ -17,20 +17,22 @@ const ordersPerRound = 4 * maxConcurrentBatches * maxBatchItems
 // An order takes all of its units before it returns some of them, and the old cluster may have sold the returned units
 // again. The orders with returns therefore come first, while the units of the other orders are still available.
 func (r *run) replaceOrders(ctx context.Context) error {
-	var fullyReturned, partlyReturned, kept []*order
+	var fullyReturned, partlyReturned, preorders, kept []*order
 	orders := selectOrders(r.orders, (*order).needsReplacement)
 	for _, o := range orders {
 		switch {
-		case o.lines(returnedUnits) == nil:
-			kept = append(kept, o)
 		case o.lines(keptUnits) == nil:
 			fullyReturned = append(fullyReturned, o)
+		case r.mayBeBackordered(o):
+			preorders = append(preorders, o)
+		case o.lines(returnedUnits) == nil:
+			kept = append(kept, o)
 		default:
 			partlyReturned = append(partlyReturned, o)
 		}
 	}
 	r.progress.Start("Entering the missing orders", len(orders))
-	for _, wave := range slices.Concat([][]*order{fullyReturned}, splitIntoWaves(partlyReturned, kept)) {
+	for _, wave := range slices.Concat([][]*order{fullyReturned}, splitIntoWaves(partlyReturned, slices.Concat(preorders, kept))) {
 		if err := r.enter(ctx, wave); err != nil {
 			return err
 		}
@@ -41,10 +43,45 @@ func (r *run) replaceOrders(ctx context.Context) error {
 			}
 		}
 	}
+	if err := r.enterInSequence(ctx, preorders); err != nil {
+		return err
+	}
 	if err := r.enter(ctx, kept); err != nil {
 		return err
 	}
 	return r.retryShortages(ctx, selectOrders(kept, (*order).lacksUnits))
+}
+
+func (r *run) mayBeBackordered(o *order) bool {
+	return slices.ContainsFunc(o.Lines, func(l missing.OrderLine) bool { return r.allowsBackorders[l.SKU] })
+}
+
+// enterInSequence enters orders one after another, because pre-orders receive their units in the order of their entry.
+func (r *run) enterInSequence(ctx context.Context, orders []*order) error {
+	for len(orders) > 0 {
+		next := orders[:r.countEnteredTogether(orders)]
+		orders = orders[len(next):]
+		if err := r.enter(ctx, next); err != nil {
+			return err
+		}
+		if err := r.retryShortages(ctx, selectOrders(next, (*order).lacksUnits)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// countEnteredTogether returns how many of the first orders keep their sequence in one batch. Several shards apply their parts
+// of a batch independently. A batch also ends with a return, whose units the next order may need.
+func (r *run) countEnteredTogether(orders []*order) int {
+	lines := 0
+	for i, o := range orders {
+		lines += len(o.Lines)
+		if i > 0 && (r.hasSeveralShards || i == maxBatchItems || lines > maxBatchLines || orders[i-1].lines(returnedUnits) != nil) {
+			return i
+		}
+	}
+	return len(orders)
 }
 
 func keptUnits(l *missing.OrderLine) int64 { return l.Sold - returnedUnits(l) }
@@ -128,8 +165,8 @@ func (r *run) retryShortages(ctx context.Context, orders []*order) error {
 	return nil
 }
 
-// selectUnpaid returns the IDs of the newest unpaid reservations that have the units which the orders lack. It returns
-// each reservation only once in a run.
+// selectUnpaid returns the IDs of unpaid reservations that have the units which the orders lack. It prefers those that have
+// ended in the old cluster, and then the newest. It returns each reservation only once in a run.
 func (r *run) selectUnpaid(ctx context.Context, orders []*order) (ids []string, err error) {
 	lacking := make(map[string]int64)
 	for _, o := range orders {
@@ -147,14 +184,14 @@ func (r *run) selectUnpaid(ctx context.Context, orders []*order) (ids []string, 
 			lacking[sku] -= stock.Available + stock.InTransit
 		}
 		for left := r.unpaidLeft[sku]; lacking[sku] > 0 && len(left) > 0; left = r.unpaidLeft[sku] {
-			newest := left[len(left)-1]
+			next := left[len(left)-1]
 			r.unpaidLeft[sku] = left[:len(left)-1]
-			if r.isSelected[newest] {
+			if r.isSelected[next] {
 				continue
 			}
-			r.isSelected[newest] = true
-			ids = append(ids, r.Unpaid[newest].ID)
-			for _, l := range r.Unpaid[newest].Lines {
+			r.isSelected[next] = true
+			ids = append(ids, r.Unpaid[next].ID)
+			for _, l := range r.Unpaid[next].Lines {
 				lacking[l.SKU] -= l.Quantity
 			}
 		}

@@ -80,3 +80,32 @@ func TestRunContinuesIfSKUCannotBeRead(t *testing.T) {
 		t.Errorf("Apply returned %+v and %v, want it to continue without the SKU's stock", report, err)
 	}
 }
+
+func TestEndedReservationsAreCanceledFirst(t *testing.T) {
+	s := newScenario(map[string]int64{"tee": 2})
+	s.unpaid("declined", "tee")
+	s.unpaid("valid", "tee")
+	s.EndedUnpaid = map[string]bool{"declined": true}
+	s.order("a", "", one("tee"))
+	if report, _ := s.mustApply(t); !slices.Equal(report.Canceled, []string{"declined"}) {
+		t.Errorf("the run canceled %v, want only the reservation that had ended", report.Canceled)
+	}
+}
+
+func TestPreordersKeepTheirSequenceOnSeveralShards(t *testing.T) {
+	s := newScenario(map[string]int64{"tee": 9})
+	s.status.Shards = make([]api.Shard, 2)
+	s.skus["tee"].BackorderLimit = 9
+	s.order("a", "", one("tee"))
+	s.order("b", "", missing.OrderLine{SKU: "tee", Sold: 2, ReturnedUnshipped: 1})
+	s.order("c", "", one("tee"))
+	s.order("d", "", one("tee"))
+	s.mustApply(t)
+	var entered []string
+	for _, r := range s.reservations {
+		entered = append(entered, r.id)
+	}
+	if want := []string{"new-a", "new-b", "new-c", "new-d"}; !slices.Equal(entered, want) {
+		t.Errorf("the orders were entered as %v, want %v", entered, want)
+	}
+}

@@ -1,10 +1,16 @@
 """Runs the checkout while Stockade is down, fails over or is replaced."""
 
+import json
+import sqlite3
 import unittest
+from contextlib import closing
+from pathlib import Path
 
 from tests.cluster import Cluster, wait_until
 from tests.faults import Crash, crash_before_reserve, intercept
 from tests.sale import Sale
+
+RESTORE_PAGE = Path(__file__).parents[3] / "docs/operations/restore.md"
 
 
 class OutageTest(unittest.TestCase):
@@ -67,3 +73,23 @@ class OutageTest(unittest.TestCase):
         reserving.cluster = new  # The restore has invalidated the checkout's purchase token.
         reserving.shop().work()
         reserving.expect("reserved", reserved=1)
+
+    def test_order_ships_with_its_new_id(self) -> None:
+        old, new = Cluster(self.addCleanup), Cluster(self.addCleanup)
+        sale = Sale(old)
+        backup, orders = old.path / "recovered.backup", old.path / "orders.jsonl"
+        old.cli("backup", "--to", str(backup))
+        paid = sale.buy()
+        orders.write_text(json.dumps(old.seller.get_reservation(paid["reservation_id"])))
+        old.kill(0)
+        new.cli("restore", str(backup), "--stop-sales")
+        new.cli("reenter", str(backup), str(orders))
+        new.cli("cluster", "resume-sales")
+        sale.cluster = new
+        self.assertEqual(sale.shop().ship(paid["id"])["reason"], "reservation-not-found")
+
+        statement = RESTORE_PAGE.read_text().split("```sql\n")[1].split("```")[0]
+        with closing(sqlite3.connect(old.path / f"{sale.group}-shop.db")) as db, db:
+            db.create_function("readfile", 1, lambda name: (old.path / name).read_bytes())  # The sqlite3 command has it.
+            db.execute(statement)
+        self.assertEqual(sale.shop().ship(paid["id"])["state"], "shipped")

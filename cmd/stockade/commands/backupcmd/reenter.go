@@ -46,11 +46,14 @@ An order keeps its ID if the backup has it, or has its reservation open and unch
 Other orders get new IDs. The ID file has the old and the new ID of each order.
 
 Orders are entered regardless of the sale's policy, and count toward their buyers'
-limits. If units are missing, the command cancels unpaid reservations of that SKU.
+limits. If units are missing, the command cancels unpaid reservations of that SKU,
+first those that the files show as ended.
 
 The command lists each line that it cannot re-enter, and pauses the SKUs of that
-line. It also pauses each SKU whose stock differs from the source. In both cases,
-the exit code is 1. The command never resumes sales.
+line. It also pauses each SKU whose stock differs from the source, and reports any
+gap in the files. In these cases, the exit code is 1. The command never resumes
+sales. It cannot notice that the newest file is absent or shortened, so compare
+the end that it prints with your own records.
 
 If the command is interrupted, run it again with the same files. It applies nothing
 twice. On a terminal, it first shows a preview and asks for confirmation.`,

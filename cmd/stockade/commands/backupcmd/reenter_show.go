@@ -18,23 +18,45 @@ const maxPreviewedItems = 10
 
 // gapWarning explains a missing.KindGap. A lost order that has not shipped leaves the stock on hand unchanged, so no
 // comparison can find its SKU.
-const gapWarning = "THE FILES HAVE A GAP, so any SKU may lack orders. A gap pauses no SKU, so resuming sales can oversell.\n" +
-	"First list the changes of that time in another file, and run the command with all files."
+const gapWarning = "THE FILES HAVE A GAP, so any SKU may lack orders. A gap pauses no SKU, so keep all sales stopped.\n" +
+	"Run the command again with the missing files. If they are lost, add your own list of the orders of that period."
 
-// sourceEnd says from where on the files of a re-entry know nothing.
+// sourceEnd says from where on the files of a re-entry know nothing, and which of them prove nothing.
 type sourceEnd struct {
 	EndsAt    api.Time         `json:"source_ends_at,omitzero"`
 	TornLines []missing.Origin `json:"incomplete_last_lines,omitempty"`
+	Unchecked []string         `json:"unchecked_files,omitempty"`
+}
+
+func sourceEndOf(changes *missing.Changes) sourceEnd {
+	return sourceEnd{EndsAt: changes.EndsAt, TornLines: changes.TornLines, Unchecked: changes.Unchecked}
 }
 
 func (s sourceEnd) show(w io.Writer) {
 	for _, origin := range s.TornLines {
 		fmt.Fprintf(w, "The incomplete last line %s is skipped.\n", onOneLine(origin.String()))
 	}
+	if len(s.Unchecked) > 0 {
+		fmt.Fprintf(w, "These files were not checked for gaps: %s. An earlier release wrote them, or the recovery's ends file is absent.\n"+
+			"Make sure that you have passed all files, and that they are whole.\n", onOneLine(strings.Join(s.Unchecked, ", ")))
+	}
 	if s.EndsAt != 0 {
-		fmt.Fprintf(w, "The files end at %s. If your own records have later changes, list them in another file.\n", s.EndsAt)
+		fmt.Fprintf(w, "The files end at %s for the shard that ends first. If your own records have orders from that\n"+
+			"time on, list them in another file. List only orders, because a stock change that the files also have would count twice.\n", s.EndsAt)
 	}
 }
+
+// showGaps lists the gaps among some lines, and reports whether there are any.
+func showGaps(w io.Writer, lines []missing.Listed) bool {
+	gaps := slices.DeleteFunc(slices.Clone(lines), func(l missing.Listed) bool { return !isGap(l) })
+	if len(gaps) > 0 {
+		fmt.Fprintln(w, gapWarning)
+		showFirstItems(w, gaps, describeListedLine)
+	}
+	return len(gaps) > 0
+}
+
+func isGap(l missing.Listed) bool { return l.Kind == missing.KindGap }
 
 // showLostWaitlist lists the buyers who still expect an offer, or have one, that the cluster does not know.
 func showLostWaitlist(w io.Writer, entries []missing.WaitlistEntry) {
@@ -87,7 +109,7 @@ func newReenterPreview(plan *reentry.Plan) *reenterPreview {
 		MayCancel:    []unpaidCart{},
 		Unresolved:   append([]missing.Listed{}, plan.Listed...),
 		LostWaitlist: append([]missing.WaitlistEntry{}, plan.LostWaitlist...),
-		sourceEnd:    sourceEnd{plan.EndsAt, plan.TornLines},
+		sourceEnd:    sourceEndOf(plan.Changes),
 	}
 	for i := range plan.Orders {
 		if plan.Orders[i].StatusInBackup == api.StatusConfirmed {
@@ -115,16 +137,14 @@ func (p *reenterPreview) show(w io.Writer) {
 		fmt.Fprintf(w, "\nIf the orders need their units, it cancels up to %s:\n", wording.Count(len(p.MayCancel), "unpaid reservation"))
 		showFirstItems(w, p.MayCancel, func(r *unpaidCart) string { return r.ID + ": " + cli.FormatCartLines(r.Lines) })
 	}
-	if len(p.Unresolved) > 0 {
-		fmt.Fprintf(w, "\nIt cannot re-enter %s, and pauses each SKU that is named:\n", wording.Count(len(p.Unresolved), "line"))
-		showFirstItems(w, p.Unresolved, describeListedLine)
+	if lines := slices.DeleteFunc(slices.Clone(p.Unresolved), isGap); len(lines) > 0 {
+		fmt.Fprintf(w, "\nIt cannot re-enter %s, and pauses each SKU that is named:\n", wording.Count(len(lines), "line"))
+		showFirstItems(w, lines, describeListedLine)
 	}
 	showLostWaitlist(w, p.LostWaitlist)
 	fmt.Fprintln(w)
-	if slices.ContainsFunc(p.Unresolved, func(l missing.Listed) bool { return l.Kind == missing.KindGap }) {
-		fmt.Fprintln(w, gapWarning)
-	}
 	p.sourceEnd.show(w)
+	showGaps(w, p.Unresolved)
 }
 
 func showFirstItems[T any](w io.Writer, items []T, describe func(*T) string) {
@@ -158,7 +178,7 @@ func newReenterResult(report *reentry.Report, changes *missing.Changes, idFile s
 		Report:       report,
 		LostWaitlist: append([]missing.WaitlistEntry{}, changes.LostWaitlist...),
 		IDFile:       idFile,
-		sourceEnd:    sourceEnd{changes.EndsAt, changes.TornLines},
+		sourceEnd:    sourceEndOf(changes),
 	}
 }
 
@@ -172,24 +192,40 @@ func showReenterResult(w io.Writer, r *reenterResult) {
 	fmt.Fprintf(w, "The old and new order IDs are in %s. Store the new IDs in your order system.\n", r.IDFile)
 	r.sourceEnd.show(w)
 	showLostWaitlist(w, r.LostWaitlist)
-	if len(r.Unresolved) > 0 {
-		fmt.Fprintf(w, "\nUNRESOLVED: %s\n", wording.Count(len(r.Unresolved), "line"))
-	}
+	var listed []missing.Listed
 	for i := range r.Unresolved {
-		fmt.Fprintf(w, "- %s\n", onOneLine(describeListedLine(&r.Unresolved[i].Listed)))
+		listed = append(listed, r.Unresolved[i].Listed)
 	}
-	if len(r.Paused) > 0 {
-		fmt.Fprintf(w, "\nPAUSED: %s\n", wording.Count(len(r.Paused), "SKU"))
-	}
-	for _, sku := range r.Paused {
-		fmt.Fprintf(w, "- %s\n", onOneLine(sku.SKU+": "+strings.Join(sku.Reasons, " ")))
-	}
+	showUnresolved(w, slices.DeleteFunc(slices.Clone(listed), isGap))
+	showPausedSKUs(w, r.Paused)
 	fmt.Fprintln(w)
-	if slices.ContainsFunc(r.Unresolved, func(u reentry.Unresolved) bool { return u.Kind == missing.KindGap }) {
-		fmt.Fprintln(w, gapWarning)
+	if showGaps(w, listed) {
+		return
 	}
-	if len(r.Paused) > 0 {
-		fmt.Fprintln(w, "Correct each paused SKU, and then run: stockade sku resume SKU")
+	if slices.ContainsFunc(r.Paused, func(sku reentry.PausedSKU) bool { return !sku.WasPaused }) {
+		fmt.Fprintln(w, "Correct each paused SKU. Then, unless it was paused in the old cluster, run: stockade sku resume SKU")
 	}
 	fmt.Fprintln(w, "All sales are still stopped. When your applications are ready, run: stockade cluster resume-sales")
+}
+
+func showUnresolved(w io.Writer, lines []missing.Listed) {
+	if len(lines) > 0 {
+		fmt.Fprintf(w, "\nUNRESOLVED: %s\n", wording.Count(len(lines), "line"))
+	}
+	for i := range lines {
+		fmt.Fprintf(w, "- %s\n", onOneLine(describeListedLine(&lines[i])))
+	}
+}
+
+func showPausedSKUs(w io.Writer, skus []reentry.PausedSKU) {
+	if len(skus) > 0 {
+		fmt.Fprintf(w, "\nPAUSED: %s\n", wording.Count(len(skus), "SKU"))
+	}
+	for _, sku := range skus {
+		text := sku.SKU + ": " + strings.Join(sku.Reasons, " ")
+		if sku.WasPaused {
+			text += " IT WAS PAUSED IN THE OLD CLUSTER, so keep it paused."
+		}
+		fmt.Fprintf(w, "- %s\n", onOneLine(text))
+	}
 }

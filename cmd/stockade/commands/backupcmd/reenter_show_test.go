@@ -22,6 +22,18 @@ func TestGapWarnsOfOverselling(t *testing.T) {
 				t.Errorf("the output for a %s is %q, want a warning only for a gap", kind, output)
 			}
 		}
+		if strings.Contains(result.String(), "resume") == wantWarning {
+			t.Errorf("the result for a %s is %q, want advice to resume only without a gap", kind, result.String())
+		}
+	}
+}
+
+func TestSKUThatWasPausedIsNotToBeResumed(t *testing.T) {
+	report := &reentry.Report{Paused: []reentry.PausedSKU{{SKU: "tee", WasPaused: true}}}
+	var result strings.Builder
+	showReenterResult(&result, newReenterResult(report, new(missing.Changes), "ids.jsonl"))
+	if !strings.Contains(result.String(), "keep it paused") || strings.Contains(result.String(), "sku resume") {
+		t.Errorf("the result is %q, want advice to keep the SKU paused", result.String())
 	}
 }
 

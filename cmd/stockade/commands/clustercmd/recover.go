@@ -47,12 +47,13 @@ entry and event, and reports the rest as damage.
 
 The backup has the newest state on which all shards agree. If there is no such
 state, or if it is older than --last-backup, the backup is a copy of that file.
-The command writes four lists beside the backup, with one JSON object per line:
+The command writes these files beside the backup, with one JSON object per line:
 
   FILE.orders.jsonl         the surviving orders that the backup lacks
   FILE.stock-changes.jsonl  recent stock changes, and which the backup has
   FILE.on-hand.jsonl        the last surviving stock of each SKU
   FILE.erasures.jsonl       the erasures of buyers that the backup lacks
+  FILE.ends.jsonl           where each shard ends, and the size of each list
 
 Writes that were stored only on the lost disks cannot be recovered. The command
 shows the time from which data may be missing, and asks for confirmation.`,

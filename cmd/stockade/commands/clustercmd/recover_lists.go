@@ -18,10 +18,11 @@ import (
 
 // These suffixes follow the name of the backup in the names of the lists.
 const (
-	ordersSuffix       = ".orders.jsonl"
-	stockChangesSuffix = ".stock-changes.jsonl"
-	totalsSuffix       = ".on-hand.jsonl"
-	erasuresSuffix     = ".erasures.jsonl"
+	ordersSuffix       = "." + string(missing.OrderList) + ".jsonl"
+	stockChangesSuffix = "." + string(missing.StockChangeList) + ".jsonl"
+	totalsSuffix       = "." + string(missing.TotalList) + ".jsonl"
+	erasuresSuffix     = "." + string(missing.ErasureList) + ".jsonl"
+	endsSuffix         = ".ends.jsonl"
 )
 
 // recoveryLists holds the lists that "cluster recover" writes beside its backup. Package missing defines their items.
@@ -35,6 +36,7 @@ type recoveryLists struct {
 	stockChanges []recovery.StockChange
 	totals       []recovery.Total
 	erasures     []recovery.Erasure
+	ends         []missing.ShardEnd
 }
 
 func newRecoveryLists(r *recovery.Recovery, backupPath string) *recoveryLists {
@@ -50,7 +52,21 @@ func newRecoveryLists(r *recovery.Recovery, backupPath string) *recoveryLists {
 	if r.Header != nil {
 		l.common.BackupID = strconv.FormatUint(r.Header.BackupID, 10)
 	}
+	for i := range r.ActiveShards() {
+		item := missing.ShardEnd{Shard: allocator.ShardID(i)}
+		if end, ok := r.Shards[i].End(); ok {
+			item.EndsAt = api.Time(end.At)
+			item.AsOf = l.snapshotID(item.Shard, end.Index)
+			item.LacksEvents = end.LacksEvents
+		}
+		l.ends = append(l.ends, item)
+	}
 	return l
+}
+
+// snapshotID returns the ID that an event in a snapshot of a shard would have.
+func (l *recoveryLists) snapshotID(shard allocator.ShardID, index uint64) string {
+	return missing.EventID{Cluster: l.cluster, Shard: shard, Position: events.Position{Index: index}, IsSnapshot: true}.String()
 }
 
 func (l *recoveryLists) countMissingStockChanges() (count int) {
@@ -63,7 +79,7 @@ func (l *recoveryLists) countMissingStockChanges() (count int) {
 }
 
 func (l *recoveryLists) saveAll() error {
-	return errors.Join(l.saveOrders(), l.saveStockChanges(), l.saveTotals(), l.saveErasures())
+	return errors.Join(l.saveOrders(), l.saveStockChanges(), l.saveTotals(), l.saveErasures(), l.saveEnds())
 }
 
 func (l *recoveryLists) saveOrders() error {
@@ -93,8 +109,7 @@ func (l *recoveryLists) saveStockChanges() error {
 
 func (l *recoveryLists) saveTotals() error {
 	return saveJSONLines(l.backupPath+totalsSuffix, l.totals, func(t *recovery.Total) any {
-		asOf := missing.EventID{Cluster: l.cluster, Shard: t.Anchor, Position: events.Position{Index: t.Index}, IsSnapshot: true}
-		return missing.TotalItem{ListItem: l.common, SKU: string(t.SKU), OnHand: new(int64(t.OnHand)), AsOf: asOf.String()}
+		return missing.TotalItem{ListItem: l.common, SKU: string(t.SKU), OnHand: new(int64(t.OnHand)), AsOf: l.snapshotID(t.Anchor, t.Index)}
 	})
 }
 
@@ -102,6 +117,16 @@ func (l *recoveryLists) saveErasures() error {
 	return saveJSONLines(l.backupPath+erasuresSuffix, l.erasures, func(e *recovery.Erasure) any {
 		return missing.ErasureItem{ListItem: l.common, At: api.Time(e.At), BuyerID: e.BuyerID}
 	})
+}
+
+func (l *recoveryLists) saveEnds() error {
+	item := missing.EndsItem{ListItem: l.common, Shards: l.ends, ListSizes: map[missing.ListName]int{
+		missing.OrderList:       len(l.orders),
+		missing.StockChangeList: len(l.stockChanges),
+		missing.TotalList:       len(l.totals),
+		missing.ErasureList:     len(l.erasures),
+	}}
+	return saveJSONLines(l.backupPath+endsSuffix, []missing.EndsItem{item}, func(item *missing.EndsItem) any { return item })
 }
 
 // saveJSONLines writes a file with the document of one item on each line.

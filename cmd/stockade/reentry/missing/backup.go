@@ -7,7 +7,9 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/raftfsm"
+	"stockade/raftfsm/events"
 	"stockade/router"
+	"stockade/router/api"
 )
 
 // backup is the content of a backup file.
@@ -49,6 +51,25 @@ func (b *backup) isOwn(id EventID) bool {
 
 // contains reports whether the backup includes the change of one of its cluster's events.
 func (b *backup) contains(id EventID) bool { return id.Position.Index <= b.lastIndex[id.Shard] }
+
+// activeShards returns the number of shards that were active when the backup was taken.
+func (b *backup) activeShards() int { return b.ledgers[0].ActiveShards() }
+
+// endPosition returns the first position of a shard that the backup lacks.
+func (b *backup) endPosition(shard allocator.ShardID) events.Position {
+	return events.Position{Index: b.lastIndex[shard] + 1}
+}
+
+func (b *backup) logTime(shard allocator.ShardID) api.Time {
+	return api.Time(b.ledgers[shard].LogTime())
+}
+
+// settings returns the settings of a SKU, which are zero if the SKU does not exist.
+func (b *backup) settings(sku string) skuSettings {
+	name := allocator.SKU(sku)
+	report := b.ledgers[allocator.AnchorShard(name, b.header.AnchorShards())].BriefBucketReport(name)
+	return settingsOf(new(router.SummaryDocument(&allocator.SKUSummary{SKU: name, Policy: report.Policy})))
+}
 
 // parseReservationID returns an error unless text can be the ID of a reservation of the backup's cluster.
 func (b *backup) parseReservationID(text string) (allocator.ReservationID, error) {

@@ -31,8 +31,14 @@ type Changes struct {
 	LostWaitlist []WaitlistEntry
 	// TornLines lists the incomplete last lines of event files, which were skipped.
 	TornLines []Origin
-	// EndsAt is the newest time in any source, or zero. The sources say nothing about later changes.
+	// Unchecked lists the files that cannot prove that no line before or among theirs is missing, sorted by name.
+	Unchecked []string
+	// EndsAt is the end of the shard whose sources end first. The sources can lack any change from that time on.
 	EndsAt api.Time
+	// EndedUnpaid has the IDs of the reservations that are open in the backup, but that the events show as canceled or expired.
+	EndedUnpaid map[string]bool
+	// PausedSKUs has those of the SKUs in the other fields that were paused at the end of the sources, as far as they say.
+	PausedSKUs map[string]bool
 }
 
 // Origin identifies a line of a source.
@@ -57,6 +63,8 @@ type Order struct {
 	// IsUnchanged reports whether the backup has an open reservation that becomes this order when it is confirmed.
 	IsUnchanged bool
 	Lines       []OrderLine // They are sorted by SKU.
+	// ShippedAt and ReturnedAt date the shipments and returns in Lines. They are zero if no source has a time.
+	ShippedAt, ReturnedAt api.Time
 }
 
 // OrderLine describes one SKU of an order. Shipped and the returns count only the units that the backup lacks. Apply
@@ -75,8 +83,8 @@ type StockChange struct {
 	// ID is the ID of the event, or the ID that a shop has chosen. It is unique, is the same in every run, and has at most
 	// 120 visible ASCII characters.
 	ID        string
-	Kind      Kind // KindRestock or KindAdjust.
-	At        api.Time
+	Kind      Kind     // KindRestock or KindAdjust.
+	At        api.Time // When the change was recorded. It is zero if a shop's list omits the time.
 	SKU       string
 	Units     int64  // It is negative for a loss, and never zero.
 	Reference string // The reference of a restock, or the reason for an adjustment. It can be empty.
@@ -113,6 +121,10 @@ type Listed struct {
 	Origin Origin   `json:"origin"`
 	Kind   Kind     `json:"kind"`
 	At     api.Time `json:"at,omitzero"`
+	// Since is the start of a gap, which lasts until At, or without an end if At is zero. After is the last line before the gap,
+	// or nil if the backup precedes it.
+	Since api.Time `json:"since,omitzero"`
+	After *Origin  `json:"after,omitempty"`
 	// SKUs lists the SKUs whose stock or policy is affected. It is empty for KindGap, which can affect any SKU, and for
 	// KindOtherCluster and KindErasedBuyer.
 	SKUs    []string `json:"skus,omitempty"`
@@ -139,6 +151,6 @@ const (
 	KindUnexplainedLoss Kind = "unexplained_loss"
 	KindUnclearOrder    Kind = "unclear_order" // The sources describe an order incompletely, or contradict each other.
 	KindErasedBuyer     Kind = "erased_buyer"  // An order loses its buyer, although it is newer than the erasure.
-	KindGap             Kind = "gap"           // The event files may lack events.
+	KindGap             Kind = "gap"           // The sources may lack changes from before their end.
 	KindOtherCluster    Kind = "other_cluster" // An event file continues with another cluster's events, which were skipped.
 )

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -21,10 +22,14 @@ type distinctiveFields struct {
 	Change        jsontext.Value `json:"change"`
 	OnHand        jsontext.Value `json:"on_hand"`
 	ErasedBuyerID jsontext.Value `json:"erased_buyer_id"`
+	ShardEnds     jsontext.Value `json:"shard_ends"`
 }
 
 // addLine adds a line of any kind.
 func (c *collector) addLine(file *eventFile, origin Origin, text []byte) error {
+	if err := checkTokenCount(text); err != nil {
+		return err
+	}
 	if bytes.HasPrefix(text, []byte(startOfEventLine)) { // This saves a second pass over nearly all lines.
 		return file.addEventLine(origin, text)
 	}
@@ -34,7 +39,14 @@ func (c *collector) addLine(file *eventFile, origin Origin, text []byte) error {
 	}
 	switch {
 	case has.Lines != nil:
-		return addItem(origin, text, c.addOrderItem)
+		return addItem(origin, text, func(origin Origin, item *OrderItem) error {
+			if err := checkQuantitiesArePresent(&item.Reservation, text); err != nil {
+				return err
+			}
+			return c.addOrderItem(origin, item)
+		})
+	case has.ShardEnds != nil:
+		return addItem(origin, text, c.addEndsItem)
 	case has.Change != nil:
 		return addItem(origin, text, c.addStockChangeItem)
 	case has.OnHand != nil:
@@ -46,6 +58,53 @@ func (c *collector) addLine(file *eventFile, origin Origin, text []byte) error {
 	}
 	return errors.New(`the line is neither an event nor an item of a list, which has "lines", "change", "on_hand" or "erased_buyer_id" ` +
 		"(see docs/operations/restore.md#lists-of-missing-changes)")
+}
+
+// maxTokensPerLine is several times the JSON tokens of the largest event. It limits the memory for decoding a line.
+const maxTokensPerLine = 250_000
+
+func checkTokenCount(text []byte) error {
+	if len(text) <= maxTokensPerLine {
+		return nil
+	}
+	decoder := jsontext.NewDecoder(bytes.NewBuffer(text))
+	for range maxTokensPerLine + 1 {
+		if _, err := decoder.ReadToken(); err != nil {
+			return nil //nolint:nilerr // The line has ended, or decode reports its mistake.
+		}
+	}
+	return fmt.Errorf("the line has more than %d JSON tokens, but an order has at most %d lines: write one JSON object per line",
+		maxTokensPerLine, allocator.MaxLines)
+}
+
+// checkQuantitiesArePresent rejects an order with a quantity that is null or absent, which has been decoded as 0. A real 0 is
+// valid, because a returned line has it.
+func checkQuantitiesArePresent(decoded *api.Reservation, text []byte) error {
+	hasZero := func(lines []api.Line) bool {
+		return slices.ContainsFunc(lines, func(l api.Line) bool { return l.Quantity == 0 })
+	}
+	if !slices.ContainsFunc([][]api.Line{decoded.Lines, decoded.Shipped, decoded.Returned, decoded.Unshipped}, hasZero) {
+		return nil
+	}
+	type line struct {
+		SKU      string `json:"sku"`
+		Quantity *int64 `json:"quantity"`
+	}
+	var order struct {
+		Lines     []line `json:"lines"`
+		Shipped   []line `json:"shipped"`
+		Returned  []line `json:"returned"`
+		Unshipped []line `json:"unshipped"`
+	}
+	if err := decode(text, &order); err != nil {
+		return err
+	}
+	for _, l := range slices.Concat(order.Lines, order.Shipped, order.Returned, order.Unshipped) {
+		if l.Quantity == nil {
+			return fmt.Errorf("the quantity of %.140q is null or absent: state the number of units, which can be 0", l.SKU)
+		}
+	}
+	return nil
 }
 
 // addItem decodes an item of a list, and passes it to add. It rejects unknown fields, because a misspelled field would

@@ -7,8 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"stockade/allocator"
-	"stockade/raftfsm/events"
+	"stockade/cmd/stockade/exporter"
 	"stockade/router"
 	"stockade/router/api"
 )
@@ -36,6 +35,7 @@ type eventFile struct {
 	hasListedSnapshot      bool
 	hasListedForeign       bool
 	last                   lastEvent
+	chain                  *chain // The chain of the previous line, or nil.
 }
 
 // lastEvent describes the last event of a file that the backup lacks.
@@ -61,10 +61,11 @@ func (f *eventFile) checkCluster() error {
 }
 
 func (f *eventFile) addEventLine(origin Origin, text []byte) error {
-	var e api.Event
-	if err := decode(text, &e); err != nil {
+	var line exporter.FileLine
+	if err := decode(text, &line); err != nil {
 		return err
 	}
+	e := &line.Event
 	if e.Type == "" && e.ID == "" && e.Cursor != "" {
 		return nil // The line is a checkpoint of the event stream.
 	}
@@ -78,35 +79,38 @@ func (f *eventFile) addEventLine(origin Origin, text []byte) error {
 		f.skipForeignEvent(origin, e.Timestamp)
 		return nil
 	}
-	f.noteTime(e.Timestamp)
-	f.noteStart(id.Shard, streamStart{id.Position, origin, e.Timestamp})
-	if f.firstOwn.Line == 0 {
-		f.firstOwn = origin
-		f.noteStartOfAllShards(origin, &e)
-	}
+	f.firstOwn = cmp.Or(f.firstOwn, origin)
+	f.extendChain(origin, id, e, line.PreviousCursor)
 	if f.backup.contains(id) {
 		return nil
 	}
+	f.noteTime(id.Shard, e.Timestamp)
 	f.last = lastEvent{origin, e.Timestamp, e.Cursor}
 	if id.IsSnapshot && !f.hasListedSnapshot {
 		f.hasListedSnapshot = true
-		f.list(Listed{Origin: origin, Kind: KindGap, At: e.Timestamp, Description: "the exporter wrote a snapshot that is newer " +
-			"than the backup, so it has missed events: orders, stock changes and erasures from before this line may be missing"})
+		f.listMissedEvents("the exporter wrote a snapshot that is newer than the backup")
 	}
-	return f.addEvent(origin, id, &e)
+	return f.addEvent(origin, id, e)
+}
+
+// listMissedEvents lists a gap before the file's last event, whose start the file does not show.
+func (f *eventFile) listMissedEvents(evidence string) {
+	since := api.Time(f.backup.header.EarliestLogTime())
+	f.list(Listed{Origin: f.last.origin, Kind: KindGap, At: f.last.at, Since: since, Description: fmt.Sprintf(
+		"changes from %s to %s may be missing, between the backup and this line: %s, so it has missed events", since, f.last.at, evidence)})
 }
 
 // listPendingSnapshot lists a gap if the file ends before the snapshot that would reveal it. After a gap, an exporter first
 // writes all retained events.
 func (f *eventFile) listPendingSnapshot() {
 	if cursor := router.DecodeEventCursor(f.last.cursor); cursor != nil && cursor.AwaitsSnapshot() && !f.hasListedSnapshot {
-		f.list(Listed{Origin: f.last.origin, Kind: KindGap, At: f.last.at, Description: "the exporter was waiting for a snapshot, " +
-			"so it has missed events: orders, stock changes and erasures from before this line may be missing"})
+		f.listMissedEvents("the exporter was waiting for a snapshot")
 	}
 }
 
 func (f *eventFile) skipForeignEvent(origin Origin, at api.Time) {
 	f.firstForeign = cmp.Or(f.firstForeign, origin)
+	f.chain = nil
 	if f.firstOwn.Line > 0 && !f.hasListedForeign {
 		f.hasListedForeign = true
 		f.list(Listed{Origin: origin, Kind: KindOtherCluster, At: at,
@@ -144,10 +148,11 @@ func (c *collector) addReservationEvent(origin Origin, id EventID, e *api.Event)
 	if err != nil {
 		return err
 	}
-	state := &orderState{origin: origin, position: id.statePosition(), isTruncated: e.Truncated}
+	state := &orderState{origin: origin, position: id.statePosition(), at: e.Timestamp, isTruncated: e.Truncated}
 	if state.units, err = unitsOf(r); err != nil {
 		return err
 	}
+	order.noteMovement(e)
 	order.addEventState(state)
 	order.addTexts(origin, r)
 	return nil
@@ -168,7 +173,8 @@ func (c *collector) addReceiptEvent(origin Origin, id EventID, e *api.Event) err
 	if err != nil {
 		return err
 	}
-	state := &orderState{origin: origin, position: id.statePosition(), isTruncated: e.Truncated}
+	state := &orderState{origin: origin, position: id.statePosition(), at: e.Timestamp, isTruncated: e.Truncated}
+	order.noteMovement(e)
 	if e.Type == api.EventExchanged {
 		state.units, err = unitsOf(r)
 		order.addEventState(state)
@@ -188,6 +194,9 @@ func (c *collector) addSKUEvent(origin Origin, id EventID, e *api.Event) error {
 		position:   id.statePosition(),
 		hasNoStock: e.Type == api.EventSKUDeleted || !api.IsTracked(sku.Tracked),
 	})
+	if err == nil {
+		c.addSettings(id, e)
+	}
 	kind := stockEventKinds[e.Type]
 	// If the backup has the source's half of a move, the restored cluster completes the move.
 	isArrivalOfMove := kind == KindMove && e.Data.Change > 0
@@ -197,41 +206,4 @@ func (c *collector) addSKUEvent(origin Origin, id EventID, e *api.Event) error {
 	return c.addStockChange(StockChange{
 		Origin: origin, ID: id.String(), Kind: kind, At: e.Timestamp, SKU: sku.SKU, Units: e.Data.Change, Reference: e.Data.Reference,
 	})
-}
-
-// streamStart is the earliest position of a shard from which the files are known to have all events.
-type streamStart struct {
-	position events.Position
-	origin   Origin
-	at       api.Time
-}
-
-func (c *collector) noteStart(shard allocator.ShardID, start streamStart) {
-	if known, ok := c.eventsStart[shard]; !ok || start.position.Before(known.position) {
-		c.eventsStart[shard] = start
-	}
-}
-
-// noteStartOfAllShards uses the cursor of a file's first event, which also has the positions of the quiet shards.
-func (c *collector) noteStartOfAllShards(origin Origin, first *api.Event) {
-	cursor := router.DecodeEventCursor(first.Cursor)
-	if cursor == nil {
-		return
-	}
-	for shard, position := range cursor.Positions() {
-		c.noteStart(allocator.ShardID(shard), streamStart{position, origin, first.Timestamp})
-	}
-}
-
-// listLateStart lists a gap if a shard has log entries between the backup and the start of the event files.
-func (c *collector) listLateStart() {
-	for shard, lastIndex := range c.backup.lastIndex {
-		start, ok := c.eventsStart[allocator.ShardID(shard)]
-		wasActive := shard < c.backup.ledgers[0].ActiveShards()
-		if ok && wasActive && (events.Position{Index: lastIndex + 1}).Before(start.position) {
-			c.list(Listed{Origin: start.origin, Kind: KindGap, At: start.at, Description: "the events start after the backup was " +
-				"taken, so earlier changes may be missing: also pass the exporter's previous file, if there is one"})
-			return
-		}
-	}
 }

@@ -33,11 +33,3 @@ func TestStartOfQuietShard(t *testing.T) {
 	})
 	newEmptyFixture(t, 1).expectResults(t, map[string]readCase{"a spare shard": {[]string{firstEvent(20)}, ""}})
 }
-
-func TestEventsOfOneShardEndWithTheLastEvent(t *testing.T) {
-	changes, err := newFixture(t).read(t, teeEvent(11, "restocked", 5, 104))
-	check(t, err)
-	if got, want := changes.EndsAt.String(), "2027-01-01T00:00:48.000Z"; got != want {
-		t.Errorf("the file ends at %s, want %s", got, want)
-	}
-}

@@ -56,7 +56,7 @@ type ErasureItem struct {
 	BuyerID string   `json:"erased_buyer_id"`
 }
 
-// checkBackupID rejects an item of another recovery, whose lists can omit changes that this backup lacks.
+// checkBackupID rejects an item of another recovery.
 func (c *collector) checkBackupID(item ListItem) error {
 	if item.BackupID != "" && item.BackupID != fmt.Sprint(c.backup.header.BackupID) {
 		return fmt.Errorf(`the list does not belong to the backup %s: pass the backup that "stockade cluster recover" wrote together with this list`,
@@ -66,7 +66,7 @@ func (c *collector) checkBackupID(item ListItem) error {
 }
 
 func (c *collector) addOrderItem(origin Origin, item *OrderItem) error {
-	if err := c.checkBackupID(item.ListItem); err != nil {
+	if err := c.countItem(origin, OrderList, item.ListItem); err != nil {
 		return err
 	}
 	if item.BackupID == "" {
@@ -76,7 +76,8 @@ func (c *collector) addOrderItem(origin Origin, item *OrderItem) error {
 	if r.Status != "" && r.Status != api.StatusConfirmed {
 		return fmt.Errorf(`the order has the status %.20q: list only confirmed orders, and put canceled units in "returned"`, r.Status)
 	}
-	if _, err := c.backup.parseReservationID(r.ID); err != nil {
+	id, err := c.backup.parseReservationID(r.ID)
+	if err != nil {
 		return fmt.Errorf(`%w: use the ID that Stockade returned, or, if you never stored it and the backup lacks the order, `+
 			`list the order's units as a negative "adjust" (see docs/operations/restore.md#lists-of-missing-changes)`, err)
 	}
@@ -86,19 +87,22 @@ func (c *collector) addOrderItem(origin Origin, item *OrderItem) error {
 	}
 	state := &orderState{
 		origin:        origin,
+		isRecovered:   item.BackupID != "",
 		isTruncated:   r.Truncated,
 		omitsProgress: r.Shipped == nil && r.Returned == nil && r.Unshipped == nil,
 	}
 	if state.units, err = unitsOf(r); err != nil {
 		return err
 	}
-	c.noteTime(r.EndedAt)
+	if !state.isRecovered { // The lists of a recovery state their own end.
+		c.noteTime(id.Shard, r.EndedAt)
+	}
 	order.addTexts(origin, r)
 	return order.addListState(state)
 }
 
 func (c *collector) addStockChangeItem(origin Origin, item *StockChangeItem) error {
-	if err := c.checkBackupID(item.ListItem); err != nil {
+	if err := c.countItem(origin, StockChangeList, item.ListItem); err != nil {
 		return err
 	}
 	change := StockChange{
@@ -107,7 +111,6 @@ func (c *collector) addStockChangeItem(origin Origin, item *StockChangeItem) err
 	if err := change.validate(); err != nil {
 		return err
 	}
-	c.noteTime(item.At)
 	isInBackup := item.InBackup
 	if id, ok := parseEventID(item.ID); ok && c.backup.isOwn(id) {
 		isInBackup = c.backup.contains(id)
@@ -128,7 +131,7 @@ func (c *collector) addStockChangeItem(origin Origin, item *StockChangeItem) err
 }
 
 func (c *collector) addTotalItem(origin Origin, item *TotalItem) error {
-	if err := c.checkBackupID(item.ListItem); err != nil {
+	if err := c.countItem(origin, TotalList, item.ListItem); err != nil {
 		return err
 	}
 	if item.OnHand == nil {
@@ -146,10 +149,9 @@ func (c *collector) addTotalItem(origin Origin, item *TotalItem) error {
 }
 
 func (c *collector) addErasureItem(origin Origin, item *ErasureItem) error {
-	if err := c.checkBackupID(item.ListItem); err != nil {
+	if err := c.countItem(origin, ErasureList, item.ListItem); err != nil {
 		return err
 	}
-	c.noteTime(item.At)
 	return c.addErasure(origin, item.BuyerID, item.At)
 }
 

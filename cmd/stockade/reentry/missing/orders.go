@@ -15,6 +15,8 @@ import (
 type orderState struct {
 	origin        Origin
 	position      events.Position // It is zero for an item of a list.
+	at            api.Time        // The time of an event.
+	isRecovered   bool            // The line is from a list of "cluster recover".
 	units         orderUnits
 	isTruncated   bool // The line has only the first SKUs.
 	omitsProgress bool // The line says nothing about shipments and returns.
@@ -31,6 +33,8 @@ type orderSources struct {
 	event    *orderState // The newest event that has the sold units, or nil.
 	progress *progressEvent
 	items    []*orderState // At most one for each list.
+
+	lastShippedAt, firstReturnedAt api.Time // The times of the events after the backup, or zero.
 
 	// These fields do not change after the confirmation, but a line can lack them.
 	buyerID, reference string
@@ -59,6 +63,29 @@ func (s *orderSources) addTexts(origin Origin, r *api.Reservation) {
 	if r.BuyerID != "" && r.BuyerID != s.buyerID {
 		s.otherBuyerAt = origin
 	}
+}
+
+// noteMovement records the time of a shipment or a return. An order has only totals, so several shipments get one time, and
+// so do several returns. If an inventory count lies between them, the chosen times leave too few units rather than too many.
+func (s *orderSources) noteMovement(e *api.Event) {
+	switch e.Type {
+	case api.EventShipped, api.EventShippedLate:
+		s.lastShippedAt = max(s.lastShippedAt, e.Timestamp)
+	case api.EventReturned, api.EventReturnedLate:
+		s.firstReturnedAt = min(cmp.Or(s.firstReturnedAt, e.Timestamp), e.Timestamp)
+	}
+}
+
+// movementTimes returns the times of the shipments and returns that lead to a state. A list has no such times, so the end
+// of the recovered data stands in. The confirmation's time would be too early: a count after it would absorb the shipment.
+func (s *orderSources) movementTimes(state *orderState, endOfLists api.Time) (shippedAt, returnedAt api.Time) {
+	switch {
+	case state.isRecovered:
+		return endOfLists, endOfLists
+	case state.at == 0: // The state is from a shop's list.
+		return 0, 0
+	}
+	return cmp.Or(s.lastShippedAt, state.at), cmp.Or(s.firstReturnedAt, state.at)
 }
 
 func (s *orderSources) addEventState(state *orderState) {
@@ -114,6 +141,7 @@ func (c *collector) finishOrder(id allocator.ReservationID, sources *orderSource
 	}
 	state, problem := sources.newestState(&saved)
 	order.Origin = state.origin
+	order.ShippedAt, order.ReturnedAt = sources.movementTimes(state, c.recovered.endOf(id.Shard))
 	if saved.Status == "" && c.backup.ledgers[id.Shard].WasPurged(id) {
 		problem = "is older than the backup, which has purged it"
 	}

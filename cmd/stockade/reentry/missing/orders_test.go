@@ -1,6 +1,13 @@
 package missing
 
-import "testing"
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"stockade/router/api"
+)
 
 func TestOriginalIsUnchangedOnlyIfOpenAndEqual(t *testing.T) {
 	newFixture(t).expectResults(t, map[string]readCase{
@@ -131,4 +138,62 @@ func TestOnlyOrderAfterLastErasureIsListed(t *testing.T) {
 			[]string{order + `{"erased_buyer_id":"ann","at":"2027-01-01T00:00:00Z"}` + "\n" + `{"erased_buyer_id":"ann","at":"2027-01-03T00:00:00Z"}`},
 			entered + "a:3 erase ann"},
 	})
+}
+
+func TestMovementsKeepTheirTime(t *testing.T) {
+	timeOf := func(index int) string { return fmt.Sprintf("2027-01-01T00:00:%02d.000Z", 59-index) }
+	confirmed := lastEventInBackup + orderEvent(11, "confirmed", "$new1", teeUnits(2, 0, 0, 2))
+	const listedOrder = `"id":"$new1","ended_at":"2027-01-20T00:00:00Z",`
+	const ends = `{"backup_id":"7","shard_ends":[{"shard":0,"ends_at":"2027-01-21T00:00:00Z","as_of":"present-${cluster}-0-20-0"}],"list_sizes":{}}`
+	for name, c := range map[string]struct {
+		files                     []string
+		wantShipped, wantReturned string
+	}{
+		"events": {
+			[]string{confirmed + orderEvent(12, "shipped", "$new1", teeUnits(2, 2, 0, 0)) + orderEvent(13, "returned", "$new1", teeUnits(1, 2, 1, 0))},
+			timeOf(12), timeOf(13),
+		},
+		"the lists of a recovery": {
+			[]string{`{"backup_id":"7",` + listedOrder + teeUnits(1, 2, 1, 0) + "}", ends}, "2027-01-21T00:00:00.000Z", "2027-01-21T00:00:00.000Z",
+		},
+		"a shop's list": {[]string{"{" + listedOrder + teeUnits(1, 2, 1, 0) + "}"}, api.Time(0).String(), api.Time(0).String()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			changes, err := newFixture(t).read(t, c.files...)
+			check(t, err)
+			if o := changes.Orders[0]; o.ShippedAt.String() != c.wantShipped || o.ReturnedAt.String() != c.wantReturned {
+				t.Errorf("the order shipped at %s and came back at %s, want %s and %s", o.ShippedAt, o.ReturnedAt, c.wantShipped, c.wantReturned)
+			}
+		})
+	}
+}
+
+func TestQuantityMustBePresent(t *testing.T) {
+	for line, wantError := range map[string]bool{
+		`"lines":[{"sku":"tee","quantity":1},{"sku":"cap","quantity":null}]`:    true,
+		`"lines":[{"sku":"tee","quantity":1},{"sku":"cap"}]`:                    true,
+		`"lines":[{"sku":"tee","quantity":1}],"shipped":[{"sku":"tee"}]`:        true,
+		`"lines":[{"sku":"tee","quantity":1},{"sku":"cap","quantity":0}]`:       false,
+	} {
+		_, err := newFixture(t).read(t, `{"id":"$new1",`+line+"}")
+		if (err != nil) != wantError || wantError && !strings.Contains(err.Error(), "null or absent") {
+			t.Errorf("Read returned %v for %s, want an error about the quantity: %t", err, line, wantError)
+		}
+	}
+}
+
+func TestLineWithTooManyTokensIsRejected(t *testing.T) {
+	_, err := newFixture(t).read(t, `{"id":"$new1","lines":[`+strings.Repeat("{},", maxTokensPerLine)+"{}]}")
+	if err == nil || !strings.Contains(err.Error(), "JSON tokens") {
+		t.Errorf("Read returned %v, want an error about the number of tokens", err)
+	}
+}
+
+func TestEndedReservationsAreFound(t *testing.T) {
+	f := newFixture(t)
+	changes, err := f.read(t, lastEventInBackup+unpaidEvent(11, "canceled", "$open", "canceled")+unpaidEvent(12, "expired", "$new1", "expired"))
+	check(t, err)
+	if want := map[string]bool{f.variables["open"]: true}; !maps.Equal(changes.EndedUnpaid, want) {
+		t.Errorf("the ended reservations are %v, want %v", changes.EndedUnpaid, want)
+	}
 }

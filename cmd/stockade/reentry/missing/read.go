@@ -123,21 +123,30 @@ type collector struct {
 	stockChanges map[string]StockChange // By ID. It includes the changes that are only listed.
 	totals       map[string]statedTotal // By SKU.
 	erasures     map[string]timedErasure
-	eventsStart  map[allocator.ShardID]streamStart
 	isShopList   map[string]bool // The files with orders that "cluster recover" has not written.
+
+	settingsEvents  map[string][]settingsEvent // By SKU.
+	newestSKUEvents map[string]pauseState      // By SKU.
+
+	chains    []*chain
+	recovered recoveredLists
+	shardEnds map[allocator.ShardID]api.Time // See noteTime.
 }
 
 func newCollector(b *backup) *collector {
 	return &collector{
-		isShopList:   make(map[string]bool),
-		backup:       b,
-		result:       Changes{Backup: b.header},
-		orders:       make(map[allocator.ReservationID]*orderSources),
-		unpaid:       make(map[allocator.ReservationID]unpaidState),
-		stockChanges: make(map[string]StockChange),
-		totals:       make(map[string]statedTotal),
-		erasures:     make(map[string]timedErasure),
-		eventsStart:  make(map[allocator.ShardID]streamStart),
+		isShopList:      make(map[string]bool),
+		backup:          b,
+		result:          Changes{Backup: b.header, EndedUnpaid: make(map[string]bool), PausedSKUs: make(map[string]bool)},
+		orders:          make(map[allocator.ReservationID]*orderSources),
+		unpaid:          make(map[allocator.ReservationID]unpaidState),
+		stockChanges:    make(map[string]StockChange),
+		totals:          make(map[string]statedTotal),
+		erasures:        make(map[string]timedErasure),
+		settingsEvents:  make(map[string][]settingsEvent),
+		newestSKUEvents: make(map[string]pauseState),
+		recovered:       recoveredLists{lineCounts: make(map[listInFile]int)},
+		shardEnds:       make(map[allocator.ShardID]api.Time),
 	}
 }
 
@@ -206,9 +215,6 @@ func readLine(r *bufio.Reader, b []byte) ([]byte, error) {
 	}
 }
 
-// noteTime records that the sources reach up to a time.
-func (c *collector) noteTime(at api.Time) { c.result.EndsAt = max(c.result.EndsAt, at) }
-
 func (c *collector) list(l Listed) { c.result.Listed = append(c.result.Listed, l) }
 
 // finish compares the collected lines with the backup.
@@ -218,8 +224,11 @@ func (c *collector) finish() *Changes {
 	c.finishWaitlist()
 	c.finishStockChanges()
 	c.finishTotals()
-	c.listLateStart()
-	slices.SortFunc(c.result.Listed, func(a, b Listed) int {
+	c.finishRecoveredLists()
+	c.listGaps()
+	c.finishEnd()
+	slices.Sort(c.result.Unchecked)
+	slices.SortStableFunc(c.result.Listed, func(a, b Listed) int {
 		return cmp.Or(compareOrigins(a.Origin, b.Origin), cmp.Compare(a.Kind, b.Kind))
 	})
 	return &c.result

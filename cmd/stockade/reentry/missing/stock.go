@@ -31,12 +31,16 @@ func (c *collector) addStockChange(change StockChange) error {
 }
 
 func (c *collector) finishStockChanges() {
+	predicates := c.describeSettingsEvents()
 	for _, change := range c.stockChanges {
 		if change.canBeRepeated() {
 			c.result.StockChanges = append(c.result.StockChanges, change)
 			continue
 		}
 		listed := Listed{Origin: change.Origin, Kind: change.Kind, At: change.At, SKUs: []string{change.SKU}, Description: change.describe()}
+		if predicate, ok := predicates[change.ID]; ok && change.Kind == KindUpdate {
+			listed.Description = change.SKU + " " + predicate
+		}
 		if change.Kind == KindMove && checkSKU(change.Reference) == nil {
 			listed.SKUs = append(listed.SKUs, change.Reference)
 		}
@@ -59,7 +63,7 @@ func (s *StockChange) describe() string {
 	case KindDelete:
 		return s.SKU + " was deleted"
 	}
-	return s.SKU + " was changed, paused or resumed"
+	return s.SKU + " was changed, paused or resumed: a list does not say which, so check your records"
 }
 
 func countUnits(n int64) string { return wording.Count(n, "unit") }
@@ -91,7 +95,7 @@ func (c *collector) addTotal(total statedTotal) error {
 // run after the orders and the stock changes are complete.
 func (c *collector) finishTotals() {
 	changeBySKU, hasListedChange := c.sumChanges()
-	if len(c.eventsStart) > 0 {
+	if len(c.chains) > 0 { // At this point, only event files have chains.
 		// A write-off of shipped units emits no SKU event, so the lack of events is a statement too.
 		for sku := range changeBySKU {
 			_, isStated := c.totals[sku]
@@ -100,6 +104,7 @@ func (c *collector) finishTotals() {
 			}
 		}
 	}
+	c.notePausedSKUs(slices.AppendSeq(slices.Collect(maps.Keys(changeBySKU)), maps.Keys(c.totals)))
 	hasShopReturn := c.findShopReturns()
 	for _, sku := range slices.Sorted(maps.Keys(c.totals)) {
 		total := c.totals[sku]

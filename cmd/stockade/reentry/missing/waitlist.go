@@ -41,8 +41,14 @@ func (c *collector) addUnpaidEvent(origin Origin, eventID EventID, e *api.Event)
 	return nil
 }
 
+// finishWaitlist finds the unpaid reservations that have ended since the backup, and the waitlist entries that it lacks.
 func (c *collector) finishWaitlist() {
 	for id, state := range c.unpaid {
+		if state.open == nil {
+			if saved, _ := c.backup.ledgers[id.Shard].ReservationOrReceipt(id); saved.Status == allocator.StatusReserved {
+				c.result.EndedUnpaid[c.backup.idSalt.Format(id)] = true
+			}
+		}
 		if !c.isLostFromWaitlist(id, state) {
 			continue
 		}

@@ -1,0 +1,237 @@
+package missing
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"stockade/internal/testutil/testseed"
+	"stockade/router"
+	"stockade/router/api"
+)
+
+// export writes the lines of an exporter for two shards. Each event erases another buyer, so that a result shows which
+// events it has. The first events are the last ones in the backup.
+type export struct {
+	next     [2]uint64 // The index of each shard's next event.
+	now      api.Time
+	link     string
+	isOld    bool // The exporter is of a release without links.
+	timeByID map[string]api.Time
+}
+
+func newExport() *export {
+	e := &export{next: [2]uint64{backupIndex, backupIndex}, now: api.Time(backupTime), timeByID: make(map[string]api.Time)}
+	e.link = e.cursor()
+	return e
+}
+
+func (e *export) cursor() string {
+	raw := binary.LittleEndian.AppendUint32([]byte{1}, router.ClusterChecksumOf(testCluster))
+	for _, index := range e.next {
+		raw = append(binary.AppendUvarint(raw, index-1), 1)
+	}
+	return base64.RawURLEncoding.EncodeToString(raw)
+}
+
+// write returns the lines of one write, with an event for each of the given shards. They are one second apart.
+func (e *export) write(shards ...int) string {
+	var text strings.Builder
+	for i, shard := range shards {
+		index := e.next[shard]
+		if index > backupIndex {
+			index += 3 // Most log entries have no event.
+			e.now += 1000
+		}
+		e.next[shard] = index + 1
+		id := fmt.Sprintf("%s-%d-%d-0", clusterPrefix, shard, index)
+		line := map[string]any{"cursor": e.cursor(), "id": id, "type": "buyer.erased", "timestamp": e.now, "data": map[string]any{"buyer_id": id}}
+		if i == 0 && !e.isOld {
+			line["previous_cursor"] = e.link
+		}
+		if index > backupIndex {
+			e.timeByID[id] = e.now
+		}
+		encoded, _ := json.Marshal(line)
+		text.Write(append(encoded, '\n'))
+	}
+	e.link = e.cursor()
+	return text.String()
+}
+
+// describeCoverage returns the gaps, the unchecked files and the end. Times are seconds after the backup.
+func describeCoverage(c *Changes) string {
+	seconds := func(at api.Time) int64 { return int64(at-api.Time(backupTime)) / 1000 }
+	var parts []string
+	for _, l := range c.Listed {
+		if l.Kind != KindGap {
+			continue
+		}
+		after, until := "backup", "open"
+		if l.After != nil {
+			after = l.After.String()
+		}
+		if l.At != 0 {
+			until = fmt.Sprint(seconds(l.At))
+		}
+		parts = append(parts, fmt.Sprintf("gap %s..%s %d..%s", after, l.Origin, seconds(l.Since), until))
+	}
+	if len(c.Unchecked) > 0 {
+		parts = append(parts, "unchecked "+strings.Join(c.Unchecked, ","))
+	}
+	return strings.Join(append(parts, fmt.Sprint("end ", seconds(c.EndsAt))), "; ")
+}
+
+func (f *fixture) expectCoverage(t *testing.T, cases map[string]readCase) {
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			changes, err := f.read(t, c.files...)
+			check(t, err)
+			if got := describeCoverage(changes); got != c.want {
+				t.Errorf("Read returned %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func firstLines(text string, n int) string {
+	return strings.Join(strings.SplitAfter(text, "\n")[:n], "")
+}
+
+func TestChainOfFiles(t *testing.T) {
+	e := newExport()
+	first, second, third := e.write(0, 1, 0, 1), e.write(0, 1)+e.write(0, 1), e.write(1, 0, 0)
+	torn := second[:len(second)-20]
+	newEmptyFixture(t, 2).expectCoverage(t, map[string]readCase{
+		"all files":                 {[]string{first, second, third}, "end 7"},
+		"in another order":          {[]string{third, first, second}, "end 7"},
+		"joined":                    {[]string{first + second + third}, "end 7"},
+		"overlapping":               {[]string{first + firstLines(second, 3), second + third, second}, "end 7"},
+		"a covered torn line":       {[]string{first, torn, second, third}, "end 7"},
+		"without the newest":        {[]string{first, second}, "end 5"},
+		"a torn end":                {[]string{first, torn}, "end 4"},
+		"without the oldest":        {[]string{second, third}, "gap backup..a:1 0..4; end 7"},
+		"without the middle":        {[]string{first, third}, "gap a:4..b:1 1..8; end 7"},
+		"joined without the middle": {[]string{first + third}, "gap a:4..a:5 1..8; end 7"},
+		"a short middle":            {[]string{first, firstLines(second, 3), third}, "gap b:3..c:1 4..7; end 7"},
+		"a torn middle":             {[]string{first, torn, third}, "gap b:3..c:1 4..7; end 7"},
+		"without a first line":      {[]string{first, strings.TrimPrefix(second, firstLines(second, 1)), third}, "gap a:4..b:1 1..5; unchecked b; end 7"},
+	})
+}
+
+func TestFilesOfEarlierReleases(t *testing.T) {
+	e := newExport()
+	e.isOld = true
+	first, second, third := e.write(0, 1, 0, 1), e.write(0, 1), e.write(0, 1)
+	e.isOld = false
+	upgraded, newest := e.write(0, 1), e.write(0, 1)
+	newEmptyFixture(t, 2).expectCoverage(t, map[string]readCase{
+		"only old files":             {[]string{first, second, third}, "unchecked a,b,c; end 5"},
+		"an upgrade between files":   {[]string{first + second + third, upgraded, newest}, "unchecked a; end 9"},
+		"an upgrade within a file":   {[]string{first + second, third + upgraded, newest}, "unchecked a,b; end 9"},
+		"a gap before the upgrade":   {[]string{first + second, upgraded}, "gap a:6..b:1 3..8; unchecked a; end 7"},
+		"a gap after the upgrade":    {[]string{first + second + third, newest}, "gap a:8..b:1 5..10; unchecked a; end 9"},
+		"a start after the backup":   {[]string{second + third}, "gap backup..a:1 0..4; unchecked a; end 5"},
+		"a gap that cannot be shown": {[]string{first, third}, "unchecked a,b; end 5"},
+	})
+}
+
+func TestIdleShardIsNoGap(t *testing.T) {
+	e := newExport()
+	files := []string{e.write(0, 0), e.write(0, 0)}
+	newEmptyFixture(t, 2).expectCoverage(t, map[string]readCase{"an active shard": {files, "end 0"}})
+	newEmptyFixture(t, 1).expectCoverage(t, map[string]readCase{"a spare shard": {files, "end 3"}})
+}
+
+func TestEndsOfRecoveredLists(t *testing.T) {
+	end := func(shard, index, seconds int, moreFields string) string {
+		return fmt.Sprintf(`{"shard":%d,"ends_at":%q,"as_of":"%s${cluster}-%d-%d-0"%s}`,
+			shard, api.Time(backupTime)+api.Time(seconds*1000), snapshotIDPrefix, shard, index, moreFields)
+	}
+	ends := func(erasures int, shards ...string) string {
+		return fmt.Sprintf(`{"backup_id":"7","shard_ends":[%s],"list_sizes":{"erasures":%d}}`+"\n", strings.Join(shards, ","), erasures)
+	}
+	erasure := fmt.Sprintf(`{"backup_id":"7","erased_buyer_id":"ann","at":%q}`+"\n", api.Time(backupTime)+8000)
+	const lostShard = `{"shard":1}`
+	events := newExport().write(0, 1, 0, 1, 0, 1)
+	newEmptyFixture(t, 2).expectCoverage(t, map[string]readCase{
+		"two shards":                   {[]string{ends(1, end(0, 30, 9, ""), end(1, 14, 2, "")), erasure}, "end 2"},
+		"with newer events":            {[]string{ends(1, end(0, 30, 9, ""), end(1, 14, 2, "")), erasure, events}, "end 4"},
+		"a lost shard":                 {[]string{ends(1, end(0, 30, 9, ""), lostShard), erasure}, "gap backup..a:1 0..open; end 0"},
+		"a lost shard with its events": {[]string{ends(1, end(0, 30, 9, ""), lostShard), erasure, events}, "end 4"},
+		"an omitted list":              {[]string{ends(1, end(0, 30, 9, ""), end(1, 14, 2, ""))}, "gap backup..a:1 0..open; end 0"},
+		"unreadable events":            {[]string{ends(0, end(0, 30, 9, `,"lacks_events":true`), end(1, 14, 2, ""))}, "gap backup..a:1 0..9; end 2"},
+		"lists of an earlier release":  {[]string{erasure}, "unchecked a; end 0"},
+	})
+}
+
+// TestRandomDamageToFiles checks that a lost event is always in a gap, or at or after the reported end.
+func TestRandomDamageToFiles(t *testing.T) {
+	f := newEmptyFixture(t, 2)
+	rnd := rand.New(rand.NewPCG(testseed.Seed(t), 0))
+	outcomes := make(map[string]int)
+	for round := range 300 {
+		t.Run(fmt.Sprint(round), func(t *testing.T) {
+			e := newExport()
+			files := make([]string, 2+rnd.IntN(4))
+			for i := range files {
+				for range 1 + rnd.IntN(3) {
+					files[i] += e.write([]int{rnd.IntN(2), rnd.IntN(2), rnd.IntN(2)}[:1+rnd.IntN(3)]...)
+				}
+			}
+			for range rnd.IntN(3) {
+				files = damageOneFile(rnd, files)
+			}
+			rnd.Shuffle(len(files), func(i, j int) { files[i], files[j] = files[j], files[i] })
+			changes, err := f.read(t, files...)
+			check(t, err)
+			outcomes[checkLostEvents(t, e, changes)]++
+		})
+	}
+	if len(outcomes) != 3 {
+		t.Errorf("the outcomes are %v, want all three", outcomes)
+	}
+}
+
+func damageOneFile(rnd *rand.Rand, files []string) []string {
+	i := rnd.IntN(len(files))
+	start := files[i][:rnd.IntN(len(files[i])+1)]
+	if rnd.IntN(2) == 0 || len(start)-strings.LastIndex(start, "\n") <= len(startOfEventLine) {
+		start = start[:strings.LastIndex(start, "\n")+1]
+	}
+	switch rnd.IntN(3) {
+	case 0:
+		files[i] = ""
+	case 1:
+		files[i] = start
+	default:
+		files = append(files, start)
+	}
+	return files
+}
+
+func checkLostEvents(t *testing.T, e *export, changes *Changes) (outcome string) {
+	for _, erasure := range changes.Erasures {
+		delete(e.timeByID, erasure.BuyerID)
+	}
+	outcome = "complete"
+	for id, at := range e.timeByID {
+		isInGap := slices.ContainsFunc(changes.Listed, func(l Listed) bool { return l.Kind == KindGap && l.Since <= at && at <= l.At })
+		if !isInGap && at < changes.EndsAt {
+			t.Errorf("the event %s of %s is lost, but the result is %q", id, at, describeCoverage(changes))
+		}
+		outcome = "early end"
+	}
+	if len(changes.Listed) == 0 {
+		return outcome
+	}
+	if outcome == "complete" {
+		t.Errorf("no event is lost, but the result is %q", describeCoverage(changes))
+	}
+	return "gap"
+}
