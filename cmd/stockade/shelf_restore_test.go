@@ -23,7 +23,7 @@ import (
 const (
 	shiftsBeforeBackup = 6
 	shiftsAfterBackup  = 16
-	damagedReentries   = 5
+	damagedReentries   = 4
 )
 
 // shelfDisaster is what remains of a destroyed cluster.
@@ -53,7 +53,11 @@ func TestShelfAfterRestore(t *testing.T) {
 			s := newShelfSimulation(t, rnd, startShelfCluster(t, c.activeShards), reportsEachOrder)
 			d := s.runUntilDisaster(c.splits, c.upgrades)
 			for range damagedReentries {
-				d.checkDamagedFiles()
+				d.checkDamagedFiles(damageFiles(rnd, d.files))
+			}
+			secondToLast := len(d.files) - 2
+			if result := d.checkDamagedFiles(slices.Delete(slices.Clone(d.files), secondToLast, secondToLast+1)); result.ExitCode != exitError {
+				t.Errorf("without a file in the middle, the command returned %+v, want exit code 1", result.Result)
 			}
 			d.checkCompleteFiles()
 			t.Log(d.tally["failed re-entries"], "re-entries failed, and", d.tally["early ends"], "reported an early end")
@@ -98,6 +102,10 @@ func (s *shelfSimulation) runUntilDisaster(splits, upgrades bool) *shelfDisaster
 		}
 	}
 	s.shops[0].isBeforeDisaster = false
+	for range 2 { // The newest exporter writes at least one file in the middle.
+		exporter.catchUp()
+		exporter.rotate()
+	}
 	exporter.catchUp()
 	exporter.stop()
 	s.cluster.stop(s.t, exitOK)
@@ -138,8 +146,7 @@ func (d *shelfDisaster) compareAllShelves() {
 	d.checkShelves(d.shops[0])
 }
 
-func (d *shelfDisaster) checkDamagedFiles() {
-	files := damageFiles(d.rnd, d.files)
+func (d *shelfDisaster) checkDamagedFiles(files []string) reentryResult {
 	lost := eventTimes(d.files)
 	for id := range eventTimes(files) {
 		delete(lost, id)
@@ -163,6 +170,7 @@ func (d *shelfDisaster) checkDamagedFiles() {
 	case !d.isMixed || len(result.Unchecked) == 0:
 		d.t.Fatalf("an event of %s is lost, but the command succeeded with a later end: %s", firstLoss, result.Stdout)
 	}
+	return result
 }
 
 func (d *shelfDisaster) checkCompleteFiles() {

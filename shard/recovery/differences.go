@@ -27,14 +27,15 @@ func (s *Shard) hasSurvived() bool {
 
 // End is the last change of a shard that the lists include.
 type End struct {
-	Index       uint64
-	At          allocator.Millis
-	LacksEvents bool // The lists may lack earlier changes.
+	Index uint64
+	At    allocator.Millis
+	// CompleteFrom is the index before which the lists may lack changes, or 0 if they lack none.
+	CompleteFrom uint64
 }
 
 // End returns the end of the shard's surviving data. It returns false if that data does not reach the backup.
 func (s *Shard) End() (End, bool) {
-	end := End{LacksEvents: s.lacksEvents}
+	end := End{CompleteFrom: s.endOfHoles}
 	if state := s.newestState(); state.ledger != nil {
 		end.Index = state.header.Index
 		end.At = state.ledger.LogTime()

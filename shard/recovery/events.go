@@ -38,7 +38,9 @@ func (r *Recovery) readEvents(nodes []*node) {
 		}
 		covered := s.collectEvents(r.startOfLists())
 		if hole, ok := firstHole(covered, s.inBackup.header.Index); ok && s.inBackup.header.Index > 0 && i < r.Cluster.ActiveShards() {
-			s.lacksEvents = true
+			for later := hole; ok; later, ok = firstHole(covered, later.Next-1) {
+				s.endOfHoles = later.Next
+			}
 			r.Damage = append(r.Damage, fmt.Errorf("no directory has the events of entries %d to %d of shard %d, so the lists may lack changes",
 				hole.First, hole.Next-1, i))
 		}

@@ -59,7 +59,8 @@ type Shard struct {
 	// eventsInState has the stock changes and erasures that newestState includes, and eventsAfterState has the later
 	// events of stock, orders and erasures. Both are in the order of the log.
 	eventsInState, eventsAfterState []events.Event
-	lacksEvents                     bool // No directory has the events of some entries after the backup.
+	// endOfHoles is the index after the last entry whose events no directory has, or 0 if there is no such entry after the backup.
+	endOfHoles uint64
 }
 
 // shardState is a state of a shard that no longer changes.

@@ -17,14 +17,16 @@ const ordersPerRound = 4 * maxConcurrentBatches * maxBatchItems
 // An order takes all of its units before it returns some of them, and the old cluster may have sold the returned units
 // again. The orders with returns therefore come first, while the units of the other orders are still available.
 func (r *run) replaceOrders(ctx context.Context) error {
-	var fullyReturned, partlyReturned, preorders, kept []*order
+	var fullyReturned, partlyReturned, sequenced, kept []*order
 	orders := selectOrders(r.orders, (*order).needsReplacement)
+	// Orders with returns can depend on each other's units, so they all join the sequence if one of them must.
+	returnsNeedSequence := slices.ContainsFunc(orders, func(o *order) bool { return o.isPartlyReturned() && r.mayBeBackordered(o) })
 	for _, o := range orders {
 		switch {
 		case o.lines(keptUnits) == nil:
 			fullyReturned = append(fullyReturned, o)
-		case r.mayBeBackordered(o):
-			preorders = append(preorders, o)
+		case r.mayBeBackordered(o), returnsNeedSequence && o.isPartlyReturned():
+			sequenced = append(sequenced, o)
 		case o.lines(returnedUnits) == nil:
 			kept = append(kept, o)
 		default:
@@ -32,7 +34,7 @@ func (r *run) replaceOrders(ctx context.Context) error {
 		}
 	}
 	r.progress.Start("Entering the missing orders", len(orders))
-	for _, wave := range slices.Concat([][]*order{fullyReturned}, splitIntoWaves(partlyReturned, slices.Concat(preorders, kept))) {
+	for _, wave := range slices.Concat([][]*order{fullyReturned}, splitIntoWaves(partlyReturned, slices.Concat(sequenced, kept))) {
 		if err := r.enter(ctx, wave); err != nil {
 			return err
 		}
@@ -43,13 +45,17 @@ func (r *run) replaceOrders(ctx context.Context) error {
 			}
 		}
 	}
-	if err := r.enterInSequence(ctx, preorders); err != nil {
+	if err := r.enterInSequence(ctx, sequenced); err != nil {
 		return err
 	}
 	if err := r.enter(ctx, kept); err != nil {
 		return err
 	}
 	return r.retryShortages(ctx, selectOrders(kept, (*order).lacksUnits))
+}
+
+func (o *order) isPartlyReturned() bool {
+	return o.lines(returnedUnits) != nil && o.lines(keptUnits) != nil
 }
 
 func (r *run) mayBeBackordered(o *order) bool {

@@ -109,3 +109,13 @@ func TestPreordersKeepTheirSequenceOnSeveralShards(t *testing.T) {
 		t.Errorf("the orders were entered as %v, want %v", entered, want)
 	}
 }
+
+func TestPreorderReturnsItsUnitsBeforeTheyAreSoldAgain(t *testing.T) {
+	s := newScenario(map[string]int64{"tee": 3, "pre": 1})
+	s.skus["pre"].BackorderLimit = 9
+	s.order("a", "", one("pre"), missing.OrderLine{SKU: "tee", Sold: 3, ReturnedUnshipped: 2})
+	s.order("b", "", missing.OrderLine{SKU: "tee", Sold: 2, ReturnedUnshipped: 1})
+	if report, ids := s.mustApply(t); len(ids) != 2 {
+		t.Errorf("the run entered %v, want both orders:\n%s", ids, describeProblems(report))
+	}
+}

@@ -83,7 +83,7 @@ class OutageTest(unittest.TestCase):
         orders.write_text(json.dumps(old.seller.get_reservation(paid["reservation_id"])))
         old.kill(0)
         new.cli("restore", str(backup), "--stop-sales")
-        new.cli("reenter", str(backup), str(orders))
+        new.cli("reenter", str(backup), str(orders), "--ids", str(old.path / "ids.jsonl"))
         new.cli("cluster", "resume-sales")
         sale.cluster = new
         self.assertEqual(sale.shop().ship(paid["id"])["reason"], "reservation-not-found")
@@ -91,5 +91,5 @@ class OutageTest(unittest.TestCase):
         statement = RESTORE_PAGE.read_text().split("```sql\n")[1].split("```")[0]
         with closing(sqlite3.connect(old.path / f"{sale.group}-shop.db")) as db, db:
             db.create_function("readfile", 1, lambda name: (old.path / name).read_bytes())  # The sqlite3 command has it.
-            db.execute(statement)
+            self.assertEqual(db.execute(statement).fetchall(), [(paid["order_id"],)])
         self.assertEqual(sale.shop().ship(paid["id"])["state"], "shipped")

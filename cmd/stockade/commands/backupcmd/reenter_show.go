@@ -19,17 +19,19 @@ const maxPreviewedItems = 10
 // gapWarning explains a missing.KindGap. A lost order that has not shipped leaves the stock on hand unchanged, so no
 // comparison can find its SKU.
 const gapWarning = "THE FILES HAVE A GAP, so any SKU may lack orders. A gap pauses no SKU, so keep all sales stopped.\n" +
-	"Run the command again with the missing files. If they are lost, add your own list of the orders of that period."
+	"Run the command again with the missing files. If they are lost, add your own list of the orders of that period.\n" +
+	"Then repeat its pauses, policy changes and erasures from your own records, and count the SKUs whose stock it changed."
 
 // sourceEnd says from where on the files of a re-entry know nothing, and which of them prove nothing.
 type sourceEnd struct {
-	EndsAt    api.Time         `json:"source_ends_at,omitzero"`
-	TornLines []missing.Origin `json:"incomplete_last_lines,omitempty"`
-	Unchecked []string         `json:"unchecked_files,omitempty"`
+	EndsAt           api.Time         `json:"source_ends_at,omitzero"`
+	TornLines        []missing.Origin `json:"incomplete_last_lines,omitempty"`
+	Unchecked        []string         `json:"unchecked_files,omitempty"`
+	MayLackNewShards bool             `json:"may_lack_new_shards,omitzero"`
 }
 
 func sourceEndOf(changes *missing.Changes) sourceEnd {
-	return sourceEnd{EndsAt: changes.EndsAt, TornLines: changes.TornLines, Unchecked: changes.Unchecked}
+	return sourceEnd{EndsAt: changes.EndsAt, TornLines: changes.TornLines, Unchecked: changes.Unchecked, MayLackNewShards: changes.MayLackNewShards}
 }
 
 func (s sourceEnd) show(w io.Writer) {
@@ -37,12 +39,17 @@ func (s sourceEnd) show(w io.Writer) {
 		fmt.Fprintf(w, "The incomplete last line %s is skipped.\n", onOneLine(origin.String()))
 	}
 	if len(s.Unchecked) > 0 {
-		fmt.Fprintf(w, "These files were not checked for gaps: %s. An earlier release wrote them, or the recovery's ends file is absent.\n"+
-			"Make sure that you have passed all files, and that they are whole.\n", onOneLine(strings.Join(s.Unchecked, ", ")))
+		fmt.Fprintf(w, "These files were not checked for gaps: %s.\n"+
+			"An earlier release wrote them, their first lines are missing, or the recovery's %s file is absent.\n"+
+			"Make sure that you have passed complete copies of all files.\n", onOneLine(strings.Join(s.Unchecked, ", ")), missing.EndsSuffix)
 	}
 	if s.EndsAt != 0 {
-		fmt.Fprintf(w, "The files end at %s for the shard that ends first. If your own records have orders from that\n"+
-			"time on, list them in another file. List only orders, because a stock change that the files also have would count twice.\n", s.EndsAt)
+		fmt.Fprintf(w, "The files end at %s, or later. If your own records have orders that were paid, shipped or returned\n"+
+			"from that time on, list them in another file. List only orders, because a stock change that the files also have would count twice.\n",
+			s.EndsAt)
+	}
+	if s.MayLackNewShards {
+		fmt.Fprintln(w, "If you split the cluster after the backup, start that list at the split, because the files cannot show it.")
 	}
 }
 
@@ -51,7 +58,9 @@ func showGaps(w io.Writer, lines []missing.Listed) bool {
 	gaps := slices.DeleteFunc(slices.Clone(lines), func(l missing.Listed) bool { return !isGap(l) })
 	if len(gaps) > 0 {
 		fmt.Fprintln(w, gapWarning)
-		showFirstItems(w, gaps, describeListedLine)
+	}
+	for i := range gaps {
+		fmt.Fprintf(w, "- %s\n", onOneLine(describeListedLine(&gaps[i])))
 	}
 	return len(gaps) > 0
 }
@@ -224,7 +233,7 @@ func showPausedSKUs(w io.Writer, skus []reentry.PausedSKU) {
 	for _, sku := range skus {
 		text := sku.SKU + ": " + strings.Join(sku.Reasons, " ")
 		if sku.WasPaused {
-			text += " IT WAS PAUSED IN THE OLD CLUSTER, so keep it paused."
+			text += " IT WAS PAUSED IN THE OLD CLUSTER, as far as the files show, so keep it paused."
 		}
 		fmt.Fprintf(w, "- %s\n", onOneLine(text))
 	}

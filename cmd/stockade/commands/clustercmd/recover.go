@@ -169,8 +169,8 @@ func saveRecovery(cmd *cobra.Command, r *recovery.Recovery, lists *recoveryLists
 		fmt.Fprintf(w, "\nfile\t%s\n", path)
 		backupcmd.ShowSummary(w, summary)
 		fmt.Fprintf(w, "orders\tat least %d to re-enter, listed in %s\n", len(lists.orders), path+ordersSuffix)
-		fmt.Fprintf(w, "stock changes\tat least %d to repeat, marked in %s\n", lists.countMissingStockChanges(), path+stockChangesSuffix)
-		fmt.Fprintf(w, "erasures\tat least %d to repeat, listed in %s\n", len(lists.erasures), path+erasuresSuffix)
+		fmt.Fprintf(w, "stock changes\tat least %d to re-enter, marked in %s\n", lists.countMissingStockChanges(), path+stockChangesSuffix)
+		fmt.Fprintf(w, "erasures\tat least %d to re-enter, listed in %s\n", len(lists.erasures), path+erasuresSuffix)
 		fmt.Fprintf(w, "stock on hand\t%s, listed in %s\n", wording.Count(len(lists.totals), "SKU"), path+totalsSuffix)
 		fmt.Fprintf(w, `
 The lists lack the writes that were only on the lost disks. Take those from an

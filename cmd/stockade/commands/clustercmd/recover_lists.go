@@ -22,7 +22,7 @@ const (
 	stockChangesSuffix = "." + string(missing.StockChangeList) + ".jsonl"
 	totalsSuffix       = "." + string(missing.TotalList) + ".jsonl"
 	erasuresSuffix     = "." + string(missing.ErasureList) + ".jsonl"
-	endsSuffix         = ".ends.jsonl"
+	endsSuffix         = missing.EndsSuffix
 )
 
 // recoveryLists holds the lists that "cluster recover" writes beside its backup. Package missing defines their items.
@@ -57,7 +57,7 @@ func newRecoveryLists(r *recovery.Recovery, backupPath string) *recoveryLists {
 		if end, ok := r.Shards[i].End(); ok {
 			item.EndsAt = api.Time(end.At)
 			item.AsOf = l.snapshotID(item.Shard, end.Index)
-			item.LacksEvents = end.LacksEvents
+			item.CompleteFrom = end.CompleteFrom
 		}
 		l.ends = append(l.ends, item)
 	}

@@ -35,6 +35,9 @@ type Changes struct {
 	Unchecked []string
 	// EndsAt is the end of the shard whose sources end first. The sources can lack any change from that time on.
 	EndsAt api.Time
+	// MayLackNewShards is true if a split may have activated shards that have no line in the event files. A split has no event,
+	// so EndsAt does not cover such a shard.
+	MayLackNewShards bool
 	// EndedUnpaid has the IDs of the reservations that are open in the backup, but that the events show as canceled or expired.
 	EndedUnpaid map[string]bool
 	// PausedSKUs has those of the SKUs in the other fields that were paused at the end of the sources, as far as they say.

@@ -150,7 +150,7 @@ func (c *collector) findGaps(shard allocator.ShardID, gaps map[*chain]*gap) {
 	mayHaveEvents := int(shard) < c.backup.activeShards()
 	for _, next := range chains {
 		s := &next.spans[shard]
-		if mayHaveEvents && covered.Before(s.from) && !mayContinue(furthestFile, next) {
+		if (mayHaveEvents || next.isLists) && covered.Before(s.from) && !mayContinue(furthestFile, next) {
 			g := cmp.Or(gaps[next], &gap{before: furthest, since: coveredAt})
 			g.since = min(g.since, coveredAt)
 			g.until = max(g.until, cmp.Or(s.firstAt, next.firstAt))
@@ -186,9 +186,14 @@ func (c *collector) noteTime(shard allocator.ShardID, at api.Time) {
 // finishEnd sets the end of the sources, which is that of the shard that ends first. The time of an idle shard stands
 // still, so the result is only a lower bound.
 func (c *collector) finishEnd() {
-	for shard := range allocator.ShardID(c.backup.activeShards()) {
+	activeShards := c.backup.activeShards()
+	for shard := range c.shardEnds {
+		activeShards = max(activeShards, int(shard)+1)
+	}
+	for shard := range allocator.ShardID(activeShards) {
 		c.noteTime(shard, 0)
 	}
+	c.result.MayLackNewShards = activeShards < len(c.backup.ledgers) && c.recovered.ends == nil && len(c.chains) > 0
 	c.result.EndsAt = api.Time(allocator.MaxLogTime)
 	for shard, at := range c.shardEnds {
 		c.result.EndsAt = min(c.result.EndsAt, max(at, c.backup.logTime(shard)))

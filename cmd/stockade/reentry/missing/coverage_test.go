@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -165,9 +166,27 @@ func TestEndsOfRecoveredLists(t *testing.T) {
 		"a lost shard":                 {[]string{ends(1, end(0, 30, 9, ""), lostShard), erasure}, "gap backup..a:1 0..open; end 0"},
 		"a lost shard with its events": {[]string{ends(1, end(0, 30, 9, ""), lostShard), erasure, events}, "end 4"},
 		"an omitted list":              {[]string{ends(1, end(0, 30, 9, ""), end(1, 14, 2, ""))}, "gap backup..a:1 0..open; end 0"},
-		"unreadable events":            {[]string{ends(0, end(0, 30, 9, `,"lacks_events":true`), end(1, 14, 2, ""))}, "gap backup..a:1 0..9; end 2"},
+		"unreadable events":            {[]string{ends(0, end(0, 30, 9, `,"complete_from":16`), end(1, 14, 2, ""))}, "gap backup..a:1 0..9; end 2"},
+		"unreadable events in a file":  {[]string{ends(0, end(0, 30, 9, `,"complete_from":16`), end(1, 14, 2, "")), events}, "end 4"},
+		"a lost shard with old events": {[]string{ends(0, end(0, 30, 9, ""), lostShard), firstLines(events, 2)}, "gap backup..a:1 0..open; end 0"},
 		"lists of an earlier release":  {[]string{erasure}, "unchecked a; end 0"},
 	})
+	f := newEmptyFixture(t, 1)
+	check(t, os.WriteFile(f.path+EndsSuffix, []byte(f.expand(ends(1, end(0, 30, 9, "")))), 0o600))
+	f.expectCoverage(t, map[string]readCase{
+		"unreadable events after a split": {[]string{ends(0, end(0, 30, 9, ""), end(1, 30, 5, `,"complete_from":16`))}, "gap backup..a:1 0..5; end 5"},
+		"ends beside the backup":          {[]string{erasure}, "end 9"},
+	})
+}
+
+func TestSplitWithoutEventsOfTheNewShardIsMentioned(t *testing.T) {
+	for _, shard := range []int{0, 1} {
+		changes, err := newEmptyFixture(t, 1).read(t, newExport().write(0, shard, shard))
+		check(t, err)
+		if changes.MayLackNewShards != (shard == 0) {
+			t.Errorf("with events of shard %d, MayLackNewShards is %t", shard, changes.MayLackNewShards)
+		}
+	}
 }
 
 // TestRandomDamageToFiles checks that a lost event is always in a gap, or at or after the reported end.
@@ -201,7 +220,7 @@ func TestRandomDamageToFiles(t *testing.T) {
 func damageOneFile(rnd *rand.Rand, files []string) []string {
 	i := rnd.IntN(len(files))
 	start := files[i][:rnd.IntN(len(files[i])+1)]
-	if rnd.IntN(2) == 0 || len(start)-strings.LastIndex(start, "\n") <= len(startOfEventLine) {
+	if rnd.IntN(2) == 0 {
 		start = start[:strings.LastIndex(start, "\n")+1]
 	}
 	switch rnd.IntN(3) {

@@ -48,7 +48,7 @@ type lastEvent struct {
 // canEndWith reports whether a crash of the exporter can explain an incomplete last line.
 func (f *eventFile) canEndWith(text []byte) bool {
 	hasEvents := f.firstOwn.Line > 0 || f.firstForeign.Line > 0
-	return hasEvents || bytes.HasPrefix(text, []byte(startOfEventLine))
+	return hasEvents || bytes.HasPrefix(text, []byte(startOfEventLine)) || bytes.HasPrefix([]byte(startOfEventLine), text)
 }
 
 // checkCluster returns an error if the whole file is from another cluster.

@@ -22,6 +22,9 @@ const (
 	ErasureList     ListName = "erasures"
 )
 
+// EndsSuffix follows the name of the backup in the name of the file with the EndsItem.
+const EndsSuffix = ".ends.jsonl"
+
 // EndsItem is the only line of the file in which "cluster recover" states what its lists cover.
 type EndsItem struct {
 	ListItem
@@ -35,8 +38,8 @@ type ShardEnd struct {
 	// EndsAt and AsOf are absent if no data from the backup on has survived. AsOf is the ID that a snapshot would have.
 	EndsAt api.Time `json:"ends_at,omitzero"`
 	AsOf   string   `json:"as_of,omitempty"`
-	// LacksEvents is true if some events before the end were unreadable.
-	LacksEvents bool `json:"lacks_events,omitzero"`
+	// CompleteFrom is the log index before which some events were unreadable. It is absent if all were readable.
+	CompleteFrom uint64 `json:"complete_from,omitzero"`
 }
 
 // recoveredLists is what the files of "cluster recover" have contained so far.
@@ -71,6 +74,9 @@ func (c *collector) addEndsItem(origin Origin, item *EndsItem) error {
 	return c.checkBackupID(item.ListItem)
 }
 
+// lacksEnds reports whether the files have lists of a recovery, but not their ends.
+func (r *recoveredLists) lacksEnds() bool { return r.ends == nil && len(r.lineCounts) > 0 }
+
 // endOf returns the time at which the lists of a shard end, or zero if that is unknown.
 func (r *recoveredLists) endOf(shard allocator.ShardID) api.Time {
 	if r.ends != nil {
@@ -92,7 +98,7 @@ func (c *collector) finishRecoveredLists() {
 		}
 		return
 	}
-	hasEventFiles := len(c.chains) > 0
+	hasLaterEvents := slices.ContainsFunc(c.chains, func(each *chain) bool { return each.hasMissingEvents })
 	isComplete := c.checkListSizes()
 	lists := &chain{
 		spans: make([]span, len(c.backup.ledgers)), first: origin, last: origin,
@@ -101,7 +107,7 @@ func (c *collector) finishRecoveredLists() {
 	for _, end := range ends.Shards {
 		since := c.backup.logTime(end.Shard)
 		c.noteTime(end.Shard, since)
-		if end.AsOf == "" && !hasEventFiles {
+		if end.AsOf == "" && !hasLaterEvents {
 			c.list(Listed{Origin: origin, Kind: KindGap, Since: since, Description: fmt.Sprintf(
 				"all changes of shard %d since %s are missing, because no disk with them has survived: also pass an exporter's files, "+
 					"if you have them", end.Shard, since)})
@@ -121,9 +127,7 @@ func (c *collector) includeEnd(lists *chain, end ShardEnd) {
 		return
 	}
 	from, to := c.backup.endPosition(end.Shard), events.Position{Index: id.Position.Index + 1}
-	if end.LacksEvents {
-		from = to
-	}
+	from.Index = max(from.Index, end.CompleteFrom)
 	lists.spans[end.Shard] = span{isKnown: true, from: from, to: to, firstAt: end.EndsAt, lastAt: end.EndsAt}
 }
 

@@ -115,6 +115,8 @@ func (c *collector) addStockChangeItem(origin Origin, item *StockChangeItem) err
 	if id, ok := parseEventID(item.ID); ok && c.backup.isOwn(id) {
 		isInBackup = c.backup.contains(id)
 		change.ID = id.String()
+	} else if ok && item.BackupID == "" && item.At != 0 { // An exporter's tables keep the events from before an earlier restore.
+		isInBackup = isInBackup || item.At < api.Time(c.backup.header.EarliestLogTime())
 	}
 	isUnprintable := func(r rune) bool { return r <= ' ' || r > '~' }
 	switch {

@@ -240,7 +240,7 @@ func (c *collector) addLaterProgress(order *Order, state *orderState, saved orde
 	case !state.units.hasSoldAllOf(saved):
 		c.listOrder(order, KindUnclearOrder, skusOf(order.Lines, saved.lines), `has fewer units in "lines" and "returned" than in the backup`)
 	case !state.units.hasSoldSameAs(saved):
-		c.listOrder(order, KindExchange, skusOf(changed), "had an exchange, so its later shipments and returns are not repeated either")
+		c.listOrder(order, KindExchange, skusOf(changed), "had an exchange: repeat it, and also the order's shipments and returns since the backup")
 	case len(changed) == 0 || state.omitsProgress:
 	case slices.ContainsFunc(changed, func(l OrderLine) bool { return l.ReturnedShipped < 0 || l.ReturnedUnshipped < 0 }):
 		c.listOrder(order, KindUnclearOrder, skusOf(changed), "has fewer returned units than in the backup")

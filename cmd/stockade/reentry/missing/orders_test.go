@@ -170,10 +170,10 @@ func TestMovementsKeepTheirTime(t *testing.T) {
 
 func TestQuantityMustBePresent(t *testing.T) {
 	for line, wantError := range map[string]bool{
-		`"lines":[{"sku":"tee","quantity":1},{"sku":"cap","quantity":null}]`:    true,
-		`"lines":[{"sku":"tee","quantity":1},{"sku":"cap"}]`:                    true,
-		`"lines":[{"sku":"tee","quantity":1}],"shipped":[{"sku":"tee"}]`:        true,
-		`"lines":[{"sku":"tee","quantity":1},{"sku":"cap","quantity":0}]`:       false,
+		`"lines":[{"sku":"tee","quantity":1},{"sku":"cap","quantity":null}]`: true,
+		`"lines":[{"sku":"tee","quantity":1},{"sku":"cap"}]`:                 true,
+		`"lines":[{"sku":"tee","quantity":1}],"shipped":[{"sku":"tee"}]`:     true,
+		`"lines":[{"sku":"tee","quantity":1},{"sku":"cap","quantity":0}]`:    false,
 	} {
 		_, err := newFixture(t).read(t, `{"id":"$new1",`+line+"}")
 		if (err != nil) != wantError || wantError && !strings.Contains(err.Error(), "null or absent") {

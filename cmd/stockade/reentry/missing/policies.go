@@ -46,26 +46,31 @@ func (c *collector) describeSettingsEvents() map[string]string {
 }
 
 func describeDifference(before, after skuSettings) string {
+	var predicates []string
 	switch {
 	case after.Paused && !before.Paused:
-		return "was paused"
+		predicates = append(predicates, "was paused")
 	case before.Paused && !after.Paused:
-		return "was resumed"
+		predicates = append(predicates, "was resumed")
 	}
+	before.Paused = after.Paused
+	if changes := describeChangedFields(before, after); len(changes) > 0 {
+		predicates = append(predicates, "changed "+strings.Join(changes, ", "))
+	}
+	return cmp.Or(strings.Join(predicates, " and "), "was changed, but not in its policy: check its metadata and components")
+}
+
+func describeChangedFields(before, after skuSettings) (changes []string) {
 	oldFields, newFields := fieldsOf(before), fieldsOf(after)
 	names := slices.AppendSeq(slices.Collect(maps.Keys(oldFields)), maps.Keys(newFields))
 	slices.Sort(names)
-	var changes []string
 	for _, name := range slices.Compact(names) {
 		if !bytes.Equal(oldFields[name], newFields[name]) {
 			changes = append(changes, fmt.Sprintf("%s from %s to %s", name,
 				cmp.Or(string(oldFields[name]), "none"), cmp.Or(string(newFields[name]), "none")))
 		}
 	}
-	if len(changes) == 0 {
-		return "was changed, but not in its policy: check its metadata and components"
-	}
-	return "changed " + strings.Join(changes, ", ")
+	return changes
 }
 
 func fieldsOf(settings skuSettings) (fields map[string]json.RawMessage) {

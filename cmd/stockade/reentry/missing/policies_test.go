@@ -3,7 +3,7 @@ package missing
 import "testing"
 
 func TestChangedPolicyIsDescribed(t *testing.T) {
-	const unchanged = `"default_ttl_seconds":600,"max_ttl_seconds":604800`
+	const unchanged = `"default_ttl_seconds":600,"max_ttl_seconds":2592000,"late_confirm":"retake"`
 	changed := func(index int, fields string) string {
 		return event(index, "sku.changed", `"sku":{"sku":"tee","on_hand":99,`+unchanged+fields+`}`)
 	}
@@ -13,6 +13,7 @@ func TestChangedPolicyIsDescribed(t *testing.T) {
 	}{
 		{changed(11, `,"paused":true`), "tee was paused", true},
 		{changed(11, `,"paused":true`) + changed(12, ""), "tee was resumed", false},
+		{changed(11, `,"paused":true,"low_at":5`), "tee was paused and changed low_at from 0 to 5", true},
 		{changed(11, "") + changed(12, `,"low_at":5`), "tee changed low_at from 0 to 5", false},
 		{changed(11, `,"paused":true`) + changed(12, `,"paused":true,"safety_stock":2`), "tee changed safety_stock from 0 to 2", true},
 	} {

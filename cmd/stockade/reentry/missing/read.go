@@ -34,6 +34,7 @@ const (
 //
 // Read keeps the backup and the newest state of each reservation in memory, but not the files.
 func Read(ctx context.Context, backupPath string, paths []string, progress func(done, total int64)) (*Changes, error) {
+	paths = withoutRepetitions(paths)
 	meter := &readMeter{report: progress}
 	for i, path := range append([]string{backupPath}, paths...) {
 		info, err := os.Stat(path)
@@ -65,12 +66,30 @@ func Read(ctx context.Context, backupPath string, paths []string, progress func(
 	if err != nil {
 		return nil, err
 	}
+	addFile := func(path string) error {
+		return meter.readFile(ctx, path, func(content io.Reader) error { return c.addFile(path, content) })
+	}
 	for _, path := range paths {
-		if err := meter.readFile(ctx, path, func(content io.Reader) error { return c.addFile(path, content) }); err != nil {
+		if err := addFile(path); err != nil {
+			return nil, err
+		}
+	}
+	if c.recovered.lacksEnds() { // A script may name only the four lists.
+		if err := addFile(backupPath + EndsSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
 	}
 	return c.finish(), nil
+}
+
+// withoutRepetitions returns each path once, so that no line of a list is counted twice.
+func withoutRepetitions(paths []string) (unique []string) {
+	for _, path := range paths {
+		if !slices.Contains(unique, path) {
+			unique = append(unique, path)
+		}
+	}
+	return unique
 }
 
 // explainAbsentFile returns the error for a path that does not exist. A shell passes on a pattern that matches no file.
@@ -164,6 +183,9 @@ func (c *collector) addFile(path string, content io.Reader) error {
 	for origin := (Origin{File: path, Line: 1}); ; origin.Line++ {
 		line, err = readLine(reader, line[:0])
 		isLast := errors.Is(err, io.EOF)
+		if errors.Is(err, io.ErrUnexpectedEOF) {
+			return fmt.Errorf("%s: the compressed file is incomplete: copy it again, or unpack its readable part with zcat", origin)
+		}
 		if err != nil && !isLast {
 			return fmt.Errorf("%s: %w", origin, err)
 		}

@@ -74,3 +74,11 @@ func TestListedChangeNamesItsSKUsAndUnits(t *testing.T) {
 		}
 	}
 }
+
+func TestListedEventFromBeforeAnEarlierRestoreIsSkipped(t *testing.T) {
+	const item = `{"id":"0badc0de-0-5-0","change":"restock","sku":"tee","units":5,"at":`
+	newFixture(t).expectResults(t, map[string]readCase{
+		"before the backup": {[]string{item + `"2026-01-01T00:00:00Z"}`}, ""},
+		"after the backup":  {[]string{item + `"2028-01-01T00:00:00Z"}`}, "a:1 restock 0badc0de-0-5-0 tee 5"},
+	})
+}
