@@ -38,6 +38,12 @@ type callGroup struct {
 	NotSent int     `json:"not_sent"`
 	P50     float64 `json:"p50_ms"`
 	P95     float64 `json:"p95_ms"`
+
+	Failures []struct {
+		Status int `json:"http_status"`
+		Code   string
+		Calls  int
+	}
 }
 
 // dropResult contains the figures of one run of the overload benchmark.
@@ -120,11 +126,11 @@ func (r *dropResult) group(operation string) callGroup {
 }
 
 func (r *dropResult) printGroups() {
-	fmt.Println("\n| operation | calls | useful | overloaded | failed | unknown | not sent | p50 ms | p95 ms |")
-	fmt.Println("|---|---|---|---|---|---|---|---|---|")
+	fmt.Println("\n| operation | calls | useful | overloaded | failed | unknown | not sent | p50 ms | p95 ms | failures: status, code and calls |")
+	fmt.Println("|---|---|---|---|---|---|---|---|---|---|")
 	for _, g := range r.Crowd.Groups {
-		fmt.Printf("| %s | %d | %d | %d | %d | %d | %d | %.0f | %.0f |\n",
-			g.Operation, g.Calls, g.Useful, g.Overloaded, g.Failed, g.Unknown, g.NotSent, g.P50, g.P95)
+		fmt.Printf("| %s | %d | %d | %d | %d | %d | %d | %.0f | %.0f | %v |\n",
+			g.Operation, g.Calls, g.Useful, g.Overloaded, g.Failed, g.Unknown, g.NotSent, g.P50, g.P95, g.Failures)
 	}
 }
 

@@ -93,7 +93,8 @@ tests:
       - {series: 'haproxy_frontend_http_responses_total{instance="lb",proxy="selling",code="2xx"}', values: "0+50x80"}
       - {series: 'haproxy_frontend_http_responses_total{instance="lb",proxy="selling",code="5xx"}', values: "0+50x80"}
       - {series: 'haproxy_server_http_responses_total{instance="lb",proxy="routers",server="r1",code="5xx"}', values: "0x20 0+30x60"}
-      - {series: 'haproxy_server_http_responses_total{instance="lb",proxy="urgent",server="r1",code="5xx"}', values: "0x20 0+20x60"}
+      - {series: 'haproxy_server_http_responses_total{instance="lb",proxy="urgent",server="r1",code="5xx"}', values: "0x20 0+10x60"}
+      - {series: 'haproxy_server_http_responses_total{instance="lb",proxy="shared-waits",server="r1",code="5xx"}', values: "0x20 0+10x60"}
       - {series: 'haproxy_backend_active_servers{instance="lb",proxy="routers"}', values: "2x30 0x10 2x40"}
     alert_rule_test:
       - alertname: StockadeBalancerFails

@@ -32,6 +32,9 @@ const (
 // errHandshakeTooLong is the rejection reason for a client that exceeds maxHandshakeBytes.
 var errHandshakeTooLong = fmt.Errorf("the handshake exceeds %d bytes", maxHandshakeBytes)
 
+// errNotOpen ends a handshake on a port that does not serve yet.
+var errNotOpen = errors.New("the port is not open yet")
+
 // serverHandshake is the TLS handshake of an incoming connection. Only one goroutine uses it.
 //
 // The handshake waits for its turn after the ClientHello, and ends the turn at its next read or write, so a slow client
@@ -89,6 +92,9 @@ func (h *serverHandshake) awaitTurn(r rank) (err error) {
 		return ErrNoHandshake
 	}
 	l := h.listener
+	if !l.isOpen() {
+		return errNotOpen
+	}
 	l.pending.markWaitingForServer(h.slot)
 	waitingSince := time.Now()
 	h.turn, err = l.scheduler.awaitTurn(l.ctx, r)

@@ -45,6 +45,7 @@ type Listener struct {
 	certs    *Certs
 	kind     PortKind
 	observer Observer
+	isOpen   func() bool
 
 	pending   pendingHandshakes
 	scheduler handshakeScheduler
@@ -59,6 +60,12 @@ type Listener struct {
 // Listen returns a Listener that adds TLS to l. observer may be nil. The Listener notices that a client has left only if
 // the connections of l implement syscall.Conn.
 func (c *Certs) Listen(l net.Listener, k PortKind, observer Observer) *Listener {
+	return c.ListenWhileOpen(l, k, observer, func() bool { return true })
+}
+
+// ListenWhileOpen is like Listen, but closes each TLS connection before its handshake unless isOpen returns true. The client
+// has then sent no request, so it can safely try another server. The observer does not learn of such a connection.
+func (c *Certs) ListenWhileOpen(l net.Listener, k PortKind, observer Observer, isOpen func() bool) *Listener {
 	if observer == nil {
 		observer = nopObserver{}
 	}
@@ -67,6 +74,7 @@ func (c *Certs) Listen(l net.Listener, k PortKind, observer Observer) *Listener 
 		certs:      c,
 		kind:       k,
 		observer:   observer,
+		isOpen:     isOpen,
 		pending:    pendingHandshakes{slots: make(chan struct{}, maxPendingHandshakes)},
 		scheduler:  handshakeScheduler{budget: newCPUBudget(c.cpu)},
 		readyConns: make(chan net.Conn),
@@ -118,7 +126,7 @@ func (l *Listener) handshakeAndDeliver(nc net.Conn, slot *pendingSlot) {
 	}
 	if err != nil {
 		_ = nc.Close()
-		if !wasAborted {
+		if !wasAborted && !errors.Is(err, errNotOpen) {
 			l.observer.ConnectionRejected(nc.RemoteAddr(), err)
 		}
 		return

@@ -52,8 +52,9 @@ type request struct {
 	deadline time.Time
 	// connectBy extends the wait for a connection beyond minConnectionWait. It may be zero.
 	connectBy time.Time
-	// isAbandoned reports whether all calls of a batch have ended. It is nil for other requests, whose context ends instead.
-	isAbandoned func() bool
+	// omitEndedCalls removes the calls that have ended from the body of a batch, just before it is sent. It is nil for other
+	// requests, whose context ends instead.
+	omitEndedCalls func() (hasCalls bool)
 }
 
 // newPost returns a POST request whose body is document as JSON. If document is nil, the request has no body.
@@ -131,7 +132,10 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 	}
 	connectBy := earlier(later(r.connectBy, startedAt.Add(minConnectionWait)), deadline)
 	trace := connectionTrace{node: n, group: r.group, connectBy: connectBy}
-	trace.isTooLate = func() bool { return !time.Now().Before(deadline) || r.isAbandoned != nil && r.isAbandoned() }
+	trace.isTooLate = func() bool {
+		isUnsentBatch := r.omitEndedCalls != nil && trace.connsObtained.Load() == 0
+		return !time.Now().Before(deadline) || isUnsentBatch && !r.omitEndedCalls()
+	}
 	ctx, startTimeout, cancel := c.withResponseTimeout(ctx, r.timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(trace.attach(ctx, c), r.method, n.baseURL+r.path, bytes.NewReader(r.body))

@@ -70,8 +70,9 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 	}
 	r := &request{method: http.MethodPost, path: route.path, body: route.encode(batch), group: batch[0].call.group(), slot: s}
 	r.deadline, r.connectBy = batchDeadline(deadline), connectBy
-	r.isAbandoned = func() bool {
-		return !slices.ContainsFunc(batch, func(a *queuedAttempt) bool { return a.call.err() == nil })
+	r.omitEndedCalls = func() (hasCalls bool) {
+		batch = route.omitEndedCalls(batch, r.body)
+		return len(batch) > 0
 	}
 	r.timeout = min(time.Until(r.deadline), c.attemptTimeout)
 	result, body := c.send(c.lifetime, batch[0].call.pickNode(r, time.Now(), nodeToAvoid), r, delay)
@@ -84,6 +85,25 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 	for _, a := range batch {
 		close(a.done)
 	}
+}
+
+// omitEndedCalls completes the attempts whose calls have ended, removes them from the unsent body of their batch, and returns
+// the other attempts. The request has already declared the body's length, so spaces fill the rest.
+func (route *batchRoute) omitEndedCalls(batch []*queuedAttempt, body []byte) []*queuedAttempt {
+	remaining := slices.DeleteFunc(batch, func(a *queuedAttempt) bool {
+		err := a.call.err()
+		if err != nil {
+			a.result = attemptResult{outcome: outcomeNotExecuted, err: err}
+			close(a.done)
+		}
+		return err != nil
+	})
+	if len(remaining) < len(batch) {
+		for i := copy(body, route.encode(remaining)); i < len(body); i++ {
+			body[i] = ' '
+		}
+	}
+	return remaining
 }
 
 // encode returns the body of a batch.

@@ -159,8 +159,8 @@ func (k *call) lastRetryTime() time.Time {
 
 // abortReason returns an error if the client is closed or the call has ended. Otherwise, it returns nil.
 func (k *call) abortReason() error {
-	if k.client.lifetime.Err() != nil {
-		return ErrClosed
+	if err := k.client.closedError(); err != nil {
+		return err
 	}
 	return k.err()
 }

@@ -160,12 +160,20 @@ func (c *Config) validateAndSetDefaults() error {
 	return nil
 }
 
-// Close stops the client and closes its idle connections. Calls that are in progress fail shortly afterward,
-// but their requests may have taken effect.
+// Close stops the client and closes its idle connections. Event streams and calls that are in progress fail shortly
+// afterward, but the requests of those calls may have taken effect.
 func (c *Client) Close() {
 	c.endLifetime()
 	<-c.discoveryDone
 	c.http.CloseIdleConnections()
+}
+
+// closedError returns ErrClosed after Close, and nil before.
+func (c *Client) closedError() error {
+	if c.lifetime.Err() != nil {
+		return ErrClosed
+	}
+	return nil
 }
 
 // Nodes returns the base URLs of the nodes that the client currently uses. If the client was given standalone routers,

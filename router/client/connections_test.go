@@ -12,6 +12,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -29,14 +30,22 @@ type slowTLSNode struct {
 	handshakeDelay atomic.Int64
 	handshakes     atomic.Int64
 	latency        time.Duration
-	lastTimeout    atomic.Value                     // The X-Timeout-Ms header of the last request.
-	onHello        func(*tls.ClientHelloInfo) error // It can delay or reject a handshake, and may be nil.
-	retiresNext    atomic.Bool                      // The next response closes its connection.
+	lastTimeout    atomic.Value                       // The X-Timeout-Ms header of the last request.
+	onHello        func(*tls.ClientHelloInfo) error   // It can delay or reject a handshake, and may be nil.
+	retiresNext    atomic.Bool                        // The next response closes its connection.
+	onRequest      func(r *http.Request, body []byte) // It can delay a response, and may be nil.
 }
 
 func (n *slowTLSNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.lastTimeout.Store(r.Header.Get("X-Timeout-Ms"))
 	body, _ := io.ReadAll(r.Body)
+	if n.onRequest != nil {
+		n.onRequest(r, body)
+	}
+	if r.URL.Path == "/v1/events" {
+		_, _ = io.WriteString(w, `{"cursor":"c1"}`+"\n")
+		return
+	}
 	var request struct {
 		WaitMS                        int64 `json:"wait_ms"`
 		Reservations, Actions, Tokens []json.RawMessage
@@ -452,6 +461,38 @@ func TestBatchOfCanceledCallsIsNotSent(t *testing.T) {
 		time.Sleep(DefaultTimeout)
 		if timeout := node.lastTimeout.Load(); timeout != nil {
 			t.Errorf("the node got a request with a timeout of %v ms, want none", timeout)
+		}
+	})
+}
+
+func TestBatchOmitsCallsThatWereCanceledBeforeItsConnection(t *testing.T) {
+	const handshakeTime = 4 * time.Second
+	node := &slowTLSNode{latency: time.Millisecond}
+	node.handshakeDelay.Store(int64(handshakeTime))
+	node.onRequest = func(_ *http.Request, body []byte) {
+		if strings.Contains(string(body), "left") {
+			t.Errorf("the node got %s, want no canceled reservation", body)
+		}
+	}
+	node.run(t, func(t *testing.T, c *Client) {
+		c.batchLimits.maxCalls.Store(maxBatchCalls)
+		leaving, leave := context.WithCancel(t.Context())
+		time.AfterFunc(handshakeTime-time.Millisecond, leave)
+		var calls atomic.Int64
+		began := time.Now()
+		burstOfRejections(t, 50, func() error {
+			if calls.Add(1)%2 == 0 {
+				_, _ = c.Reserve(leaving, "", api.ReserveRequest{SKU: "left", Quantity: 1})
+				return InsufficientStock
+			}
+			_, err := c.Reserve(t.Context(), "", api.ReserveRequest{SKU: "stayed", Quantity: 1})
+			if e, ok := errors.AsType[*Error](err); ok && e.Attempts != 1 {
+				t.Errorf("a call that stayed needed %d attempts, want 1", e.Attempts)
+			}
+			return err
+		})
+		if took := time.Since(began); took > handshakeTime+50*node.latency {
+			t.Errorf("the calls took %v, want only the handshake and their requests", took)
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"net/http"
 	"net/url"
@@ -16,6 +17,7 @@ import (
 // This file opens one connection. handshakes.go decides when.
 
 const (
+	// dialTimeout applies to each address of a name.
 	dialTimeout = time.Second
 	// handshakeTimeout is longer than a busy node lets a handshake wait.
 	handshakeTimeout = 6 * time.Second
@@ -25,13 +27,14 @@ const (
 type dialer struct {
 	transport *http.Transport // It keeps no connections.
 	dialTCP   func(ctx context.Context, network, address string) (net.Conn, error)
+	lookUp    func(ctx context.Context, host string) (addresses []string, err error)
 	proxyFor  func(*http.Request) (*url.URL, error)
 }
 
 // newDialer returns a dialer with the given TLS configuration, which may be nil.
 func newDialer(config *tls.Config) *dialer {
 	tcp := net.Dialer{Timeout: dialTimeout}
-	d := &dialer{dialTCP: tcp.DialContext, proxyFor: http.ProxyFromEnvironment}
+	d := &dialer{dialTCP: tcp.DialContext, lookUp: net.DefaultResolver.LookupHost, proxyFor: http.ProxyFromEnvironment}
 	d.transport = &http.Transport{
 		// NewClientConn would ask without the port, which NO_PROXY can name.
 		Proxy: func(r *http.Request) (*url.URL, error) {
@@ -39,7 +42,7 @@ func newDialer(config *tls.Config) *dialer {
 			return d.proxyFor(&http.Request{URL: &url.URL{Scheme: to.scheme, Host: to.dialAddress()}})
 		},
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			conn, err := d.dialTCP(ctx, network, address)
+			conn, err := d.dialAnyAddress(ctx, network, address)
 			dialRequestOf(ctx).socket = conn
 			return conn, err
 		},
@@ -75,8 +78,28 @@ func (d *dialer) open(ctx context.Context, to endpoint, hints []string) (*connec
 	return &connection{ClientConn: opened, socket: request.socket}, nil
 }
 
-func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+// dialAnyAddress connects to HOST:PORT. net.Dialer moves on at once from an address that refuses, but gives a silent address all
+// of dialTimeout. In that case, dialAnyAddress tries the host's other addresses.
+func (d *dialer) dialAnyAddress(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := d.dialTCP(ctx, network, address)
+	failure, ok := errors.AsType[*net.OpError](err)
+	if !ok || failure.Addr == nil || !failure.Timeout() {
+		return conn, err
+	}
+	host, port, _ := net.SplitHostPort(address) // The dial has validated the address.
+	addresses, _ := d.lookUp(ctx, host)         // The error of the dial says more.
+	for _, ip := range addresses {
+		if other := net.JoinHostPort(ip, port); other != failure.Addr.String() {
+			if conn, err := d.dialTCP(ctx, network, other); err == nil {
+				return conn, nil
+			}
+		}
+	}
+	return nil, err
+}
+
+func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := d.dialAnyAddress(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}

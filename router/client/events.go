@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,7 +58,7 @@ type lineConsumer func(e *api.Event, text []byte) bool
 // If a node fails, Watch continues on another node without losing or duplicating changes. The iterator ends
 // by yielding an empty event and an error in these cases:
 //
-//   - The context is done.
+//   - The context is done, or the client is closed.
 //   - Stockade rejects the request, for example with [EventsCompacted].
 //   - No node is reachable when the stream starts.
 //   - The stream has a line that is larger than any valid event.
@@ -77,6 +78,10 @@ func (c *Client) Watch(ctx context.Context, after string) iter.Seq2[api.Event, e
 // stream has one about every 15 seconds.
 func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		stopWatchingClose := context.AfterFunc(c.lifetime, cancel)
+		defer stopWatchingClose()
 		hasBegun := false
 		mustSpool := c.spoolDir != ""
 		n := c.nodes.pick(time.Now(), nil)
@@ -97,6 +102,10 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 			if errors.Is(err, errConsumerDone) {
 				return
 			}
+			if err := c.closedError(); err != nil {
+				yield(api.Event{}, err)
+				return
+			}
 			if hasWorked {
 				hasBegun = true
 				failures = 0
@@ -114,7 +123,7 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 				c.onStreamError(err)
 			}
 			if !sleep(ctx, delay) {
-				yield(api.Event{}, ctx.Err())
+				yield(api.Event{}, cmp.Or(c.closedError(), ctx.Err()))
 				return
 			}
 			n = c.nextStreamNode(n, hasWorked, failures+1)

@@ -244,3 +244,28 @@ func TestSpoolReleasesFullDisk(t *testing.T) {
 		t.Errorf("replay yielded %d lines and returned %v, want the %d lines that were added", len(got), err, len(want))
 	}
 }
+
+func TestCloseEndsWatch(t *testing.T) {
+	for name, keepsStreamOpen := range map[string]bool{"an open stream": true, "a stream that reconnects": false} {
+		t.Run(name, func(t *testing.T) {
+			node := &slowTLSNode{onRequest: func(r *http.Request, _ []byte) {
+				if keepsStreamOpen {
+					<-r.Context().Done()
+				}
+			}}
+			node.run(t, func(t *testing.T, c *Client) {
+				const closeAfter = 3 * time.Second
+				time.AfterFunc(closeAfter, c.Close)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+				defer cancel()
+				began := time.Now()
+				var last error
+				for _, last = range c.Watch(ctx, "") {
+				}
+				if took := time.Since(began); !errors.Is(last, ErrClosed) || took != closeAfter {
+					t.Errorf("Watch ended with %v after %v, want ErrClosed after %v", last, took, closeAfter)
+				}
+			})
+		})
+	}
+}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptrace"
@@ -44,6 +45,9 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 			return res, nil
 		}
 		conn.discard()
+		if conn.isReused && errors.Is(context.Cause(req.Context()), context.DeadlineExceeded) {
+			p.probeIdleConnections(trace.node)
+		}
 		// The server may have closed an idle connection just as the request was sent, which is no failure of the node.
 		if !conn.isReused || !canResend(req) {
 			return nil, err

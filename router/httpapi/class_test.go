@@ -232,7 +232,7 @@ func (r haproxyRequest) matchesTerm(term string) bool {
 	}
 	words := strings.Fields(strings.Trim(term, "{}"))
 	switch words[0] {
-	case "req.body":
+	case "req.body", "req.body_size":
 		return false
 	case "path":
 		return slices.Contains(words[1:], r.path)

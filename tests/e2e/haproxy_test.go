@@ -93,7 +93,7 @@ func expectQueuedRequestIsDropped(t *testing.T, edits []string, send func(front,
 }
 
 // TestHAProxyIsolatesWaitingRequests checks that requests with wait_ms leave connections for other requests, even if
-// wait_ms is at the end of a body that exceeds HAProxy's buffer. Beyond their own limit, they are rejected.
+// wait_ms is at the end of a body that exceeds HAProxy's buffer. Beyond the limit that both of their backends share, they are rejected.
 func TestHAProxyIsolatesWaitingRequests(t *testing.T) {
 	needHAProxy(t)
 	var received atomic.Int64
@@ -105,12 +105,41 @@ func TestHAProxyIsolatesWaitingRequests(t *testing.T) {
 		}
 		w.WriteHeader(http.StatusCreated)
 	})
-	edits := append([]string{"be_conn gt 7000", fmt.Sprint("be_conn gt ", routerSlots)}, fewSlots...)
+	edits := append([]string{"gt 7000", fmt.Sprint("gt ", routerSlots+1)}, fewSlots...)
 	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, routers, edits...)
 	largeCart := `{"lines":[` + strings.Repeat(`{"sku":"a","quantity":1},`, 999) + `{"sku":"a","quantity":1}],"wait_ms":9}`
 	occupySlots(t, front, largeCart, &received)
+	sendReserve(t, front, `{"wait_ms":9}`)
+	await.Eventually(t, "the small wait reaches a router", func() error { return expectCount(received.Load(), routerSlots+1) })
 	expectStatus(t, sendReserve(t, front, `{}`), http.StatusCreated)
 	expectStatus(t, sendReserve(t, front, `{"wait_ms":9}`), http.StatusServiceUnavailable)
+	expectStatus(t, sendReserve(t, front, largeCart), http.StatusServiceUnavailable)
+}
+
+// TestHAProxyChoosesBackendByBody also checks that only small waits use HTTP/2.
+func TestHAProxyChoosesBackendByBody(t *testing.T) {
+	needHAProxy(t)
+	routers, authority := stubrouter.Start(t, func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		fmt.Fprint(w, r.Proto, " ", r.Header.Get("Backend"))
+	})
+	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, routers,
+		"\nbackend routers\n", "\nbackend routers\n  http-request set-header Backend routers\n",
+		"\nbackend waiting\n", "\nbackend waiting\n  http-request set-header Backend waiting\n",
+		"\nbackend shared-waits\n", "\nbackend shared-waits\n  http-request set-header Backend shared-waits\n")
+	large := strings.Repeat("x", 30_000)
+	for _, c := range []struct{ path, body, want string }{
+		{"/v1/reservations", "", "HTTP/1.1 routers"},
+		{"/v1/reservations", "wait_ms", "HTTP/2.0 shared-waits"},
+		{"/v1/reservations", large, "HTTP/1.1 waiting"},
+		{"/v1/reservations/batch", large, "HTTP/1.1 routers"},
+		{"/v1/reservations/batch", "wait_ms", "HTTP/2.0 shared-waits"},
+		{"/v1/reservations/batch", "wait_ms" + large, "HTTP/1.1 waiting"},
+	} {
+		if got := string(apitest.MustCall(t, http.StatusOK, http.MethodPost, front, c.path, "", []string{c.body}).Body); got != c.want {
+			t.Errorf("%s with the body %.20q arrived as %q, want %q", c.path, c.body, got, c.want)
+		}
+	}
 }
 
 // TestHAProxyForwardsDisconnects checks that a router notices a disconnect through HAProxy, and therefore cancels a

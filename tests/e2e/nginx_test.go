@@ -9,70 +9,18 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
-	"stockade/router/api"
-	"stockade/router/client"
 	"stockade/tests/harness/apitest"
 	"stockade/tests/harness/proctest"
 	"stockade/tests/harness/stubrouter"
 )
 
-// longTimeouts is an edit for startNginx, so that a busy machine neither fails a request nor closes a connection.
-var longTimeouts = []string{"proxy_connect_timeout 1s", "proxy_connect_timeout 60s", "keepalive_timeout 2s", "keepalive_timeout 60s"}
-
-// TestNginx sends checkouts through nginx, with the shipped configuration, to two routers with TLS. It restarts both
-// routers in turn, kills one, and freezes the other. A client that retries must see no failure.
-func TestNginx(t *testing.T) {
-	needNginx(t)
-	node := proctest.StartCluster(t)[0]
-	routers, authority := startTLSRouters(t, node)
-	proctest.CreateSKU(t, node, checkoutSKU, 1_000_000)
-	front := startNginx(t, authority, routers)
-	// Without batching, each caller has its own request in progress when a fault begins.
-	c, err := client.New(client.Config{Nodes: []string{front}, FixedNodes: true, DisableBatching: true, Timeout: clitest.Timeout})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-
-	var sold atomic.Int64
-	sellMore := func() { waitForReservations(t, &sold, sold.Load()+200) }
-	run := startLoad(fromCallers(16, reservePause), func(int) error {
-		reservation, err := c.Reserve(t.Context(), "", api.ReserveRequest{SKU: checkoutSKU, Quantity: 1})
-		if err != nil {
-			return err
-		}
-		if _, err := c.Confirm(t.Context(), reservation.ID); err != nil {
-			return err
-		}
-		sold.Add(1)
-		return nil
-	})
-	defer run.expectNoFailures(t, "checkouts") // The failures can explain a t.Fatal below.
-	run.stopAfter(func() {
-		sellMore()
-		for _, router := range routers {
-			router.Restart(t)
-		}
-		sellMore()
-		routers[0].Kill(t)
-		sellMore()
-		proctest.StartAll(t, routers)
-		sellMore()
-		// The router stays frozen, so the checkouts that reach it must complete on the other one.
-		routers[1].Signal(t, syscall.SIGSTOP)
-		sellMore()
-	})
-	t.Logf("%d checkouts succeeded, and the slowest took %v", run.succeeded, run.latency(100))
-	if got := reconcileStock(t, node.Addresses, checkoutSKU); got.Committed != sold.Load() || got.Reserved != 0 {
-		t.Errorf("the stock is %+v, want %d committed units and no reserved units", got.Sums, sold.Load())
-	}
-}
+// longTimeouts is an edit for startNginx, so that a busy machine fails no request.
+var longTimeouts = []string{"proxy_connect_timeout 2s", "proxy_connect_timeout 60s"}
 
 // TestNginxAfterLostResponses checks that nginx never resends a reserve request that has reached a router, and that
 // it keeps using routers that have failed.

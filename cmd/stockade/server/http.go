@@ -64,7 +64,10 @@ func newDataServer(l net.Listener, sec *portSecurity, isNode bool) *httpServer {
 	server := newHTTPServerWithTimeouts(g, dataWriteTimeout, sec.log)
 	server.HTTP2.MaxConcurrentStreams = maxDataHTTP2Streams
 	const name = "http"
-	secure := func(l net.Listener) net.Listener { return sec.wrapHTTPListener(name, l) }
+	// A load balancer without health checks would prefer a starting router, because its 503 comes at once. It can resend a POST
+	// request only after a failed handshake. A node keeps its 503, which tells the clients that have discovered it why it waits.
+	isOpen := func() bool { return isNode || g.isOpen() }
+	secure := func(l net.Listener) net.Listener { return sec.wrapHTTPListener(name, l, isOpen) }
 	return &httpServer{
 		name:     name,
 		gate:     g,
@@ -79,7 +82,7 @@ func newAdminServer(l net.Listener, sec *portSecurity) *httpServer {
 	g := new(startupGate)
 	server := newHTTPServerWithTimeouts(g, adminWriteTimeout, sec.log)
 	const name = "ops"
-	secure := func(l net.Listener) net.Listener { return sec.wrapHTTPListener(name, l) }
+	secure := func(l net.Listener) net.Listener { return sec.wrapHTTPListener(name, l, func() bool { return true }) }
 	return &httpServer{
 		name:     name,
 		gate:     g,

@@ -45,6 +45,21 @@ func TestHAProxyKeepsIdleConnectionsAsLongAsServer(t *testing.T) {
 	}
 }
 
+// TestNginxKeepsIdleConnectionsToRouters checks that nginx's connections outlast the quiet minutes before a sale, and that nginx
+// closes them first.
+func TestNginxKeepsIdleConnectionsToRouters(t *testing.T) {
+	config := testfile.Read(t, "../../../deploy/nginx/stockade.conf")
+	found := regexp.MustCompile(`(?m)^upstream [^}]*keepalive_timeout (\S+);`).FindAllStringSubmatch(config, -1)
+	if len(found) != 2 {
+		t.Fatalf("%d upstreams set keepalive_timeout, want both", len(found))
+	}
+	for _, setting := range found {
+		if timeout, err := time.ParseDuration(setting[1]); err != nil || timeout < 5*time.Minute || timeout >= idleTimeout {
+			t.Errorf("an upstream's keepalive_timeout is %s, want at least five minutes, and less than %v", setting[1], idleTimeout)
+		}
+	}
+}
+
 // TestBothPortsAnnounceIdleTimeout checks the header without which Node.js closes an idle connection after seconds.
 // The announced time must end before the server closes the connection.
 func TestBothPortsAnnounceIdleTimeout(t *testing.T) {
@@ -71,9 +86,9 @@ func TestBothPortsAnnounceIdleTimeout(t *testing.T) {
 // TestHTTP2ConnectionCarriesAllAdmittedRequests checks the stream limit that the data port announces. A client with
 // only one connection cannot have more calls in progress.
 func TestHTTP2ConnectionCarriesAllAdmittedRequests(t *testing.T) {
-	address, config := startDataServerWithTLS(t)
+	s, config := startDataServerWithTLS(t, true)
 	config.NextProtos = []string{"h2"}
-	conn, err := tls.Dial("tcp", address, config)
+	conn, err := tls.Dial("tcp", s.listener.Addr().String(), config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,9 +98,34 @@ func TestHTTP2ConnectionCarriesAllAdmittedRequests(t *testing.T) {
 	}
 }
 
-// startDataServerWithTLS serves a data port until the test ends. It returns the port's address and a TLS configuration
-// for clients.
-func startDataServerWithTLS(t *testing.T) (string, *tls.Config) {
+func TestStartingRouterCompletesNoHandshake(t *testing.T) {
+	for _, isNode := range []bool{true, false} {
+		s, config := startDataServerWithTLS(t, isNode)
+		client := &http.Client{Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
+		status := func(scheme string) int {
+			response, err := client.Get(scheme + "://" + s.listener.Addr().String())
+			if err != nil {
+				return 0
+			}
+			_ = response.Body.Close()
+			return response.StatusCode
+		}
+		if got := status("https"); (got == http.StatusServiceUnavailable) != isNode || (got == 0) == isNode {
+			t.Errorf("with isNode=%t, the status is %d, want 503 from a node, and no response from a router", isNode, got)
+		}
+		if got := status("http"); got != http.StatusServiceUnavailable {
+			t.Errorf("with isNode=%t, the status without TLS is %d, want 503", isNode, got)
+		}
+		s.gate.open(http.NotFoundHandler())
+		if got := status("https"); got != http.StatusNotFound {
+			t.Errorf("with isNode=%t, the status after the start is %d, want that of the API", isNode, got)
+		}
+	}
+}
+
+// startDataServerWithTLS serves a data port that also accepts plaintext, until the test ends. It returns the server and a TLS
+// configuration for clients.
+func startDataServerWithTLS(t *testing.T, isNode bool) (*httpServer, *tls.Config) {
 	t.Helper()
 	authority, err := certs.OpenAuthority(filepath.Join(t.TempDir(), "certs"))
 	if err != nil {
@@ -95,7 +135,7 @@ func startDataServerWithTLS(t *testing.T) (string, *tls.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	serverCerts, err := certs.Open(dir, false)
+	serverCerts, err := certs.Open(dir, true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,10 +148,10 @@ func startDataServerWithTLS(t *testing.T) (string, *tls.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newDataServer(listener, newPortSecurity(serverCerts, prometheus.NewRegistry(), slog.New(slog.DiscardHandler)), true)
+	s := newDataServer(listener, newPortSecurity(serverCerts, prometheus.NewRegistry(), slog.New(slog.DiscardHandler)), isNode)
 	s.start()
 	t.Cleanup(func() { _ = s.server.Close() })
-	return listener.Addr().String(), config
+	return s, config
 }
 
 // readHTTP2StreamLimit returns SETTINGS_MAX_CONCURRENT_STREAMS from the server's first frame, which is always a

@@ -21,6 +21,8 @@ type startupGate struct {
 // open makes the gate pass all requests to h.
 func (g *startupGate) open(h http.Handler) { g.handler.Store(&h) }
 
+func (g *startupGate) isOpen() bool { return g.handler.Load() != nil }
+
 // ServeAsync implements eventloop.Handler.
 func (g *startupGate) ServeAsync(x *eventloop.Exchange) bool {
 	if h := g.handler.Load(); h != nil {

@@ -101,12 +101,13 @@ func (o portObserver) ConnectionRejected(from net.Addr, cause error) {
 	}
 }
 
-// wrapHTTPListener adds TLS to the listener of an HTTP port. It returns l unchanged if there are no certificates.
-func (s *portSecurity) wrapHTTPListener(port string, l net.Listener) net.Listener {
+// wrapHTTPListener adds TLS to the listener of an HTTP port. It returns l unchanged if there are no certificates. The port
+// completes a handshake only while isOpen returns true.
+func (s *portSecurity) wrapHTTPListener(port string, l net.Listener, isOpen func() bool) net.Listener {
 	if s.certs == nil {
 		return l
 	}
-	return s.certs.Listen(l, certs.HTTPPort, s.newObserver(port))
+	return s.certs.ListenWhileOpen(l, certs.HTTPPort, s.newObserver(port), isOpen)
 }
 
 // warnIfCertOmitsHosts logs a warning for each advertised address that the certificate does not cover. Clients that
