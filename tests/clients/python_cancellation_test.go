@@ -1,9 +1,11 @@
 package clients
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -96,4 +98,91 @@ asyncio.run(main())
 	if got := attempts.Load(); got < 2 {
 		t.Errorf("the node received %d attempts, want a retry after the first one failed", got)
 	}
+}
+
+// TestPythonOmitsReservationsCanceledBeforeConnection cancels tasks whose request waits for its connection. The script
+// starts the sender itself, so that all calls are in one request.
+func TestPythonOmitsReservationsCanceledBeforeConnection(t *testing.T) {
+	t.Parallel()
+	const prelude = `
+import asyncio, os, threading, unittest.mock, stockade
+from stockade.connection import Connection
+client = stockade.AsyncStockade(os.environ["NODE"], timeout=60)
+client._dispatcher.get()._batch_size = 256
+lane = client._dispatcher.get()._batches["reservations"]
+lane._start_sender = lambda: None
+stockade.dispatch.SLACK = stockade.transport.SLACK = 60  # A stalled machine must not cause a retry.
+
+is_connecting, may_connect = threading.Event(), threading.Event()
+connect = Connection.connect
+def connect_late(connection):
+    is_connecting.set()
+    may_connect.wait()
+    connect(connection)
+Connection.connect = connect_late
+
+async def reserve_and_cancel(keys, has_failed_to_connect=False):
+    tasks = {key: asyncio.create_task(client.reserve(sku="demo", quantity=1, key=key)) for key in keys}
+    await asyncio.sleep(0)
+    if has_failed_to_connect:
+        with unittest.mock.patch.object(Connection, "connect", side_effect=TimeoutError):
+            lane._send_next()
+        while len(lane._queue) < len(keys):
+            await asyncio.sleep(0)
+    sender = threading.Thread(target=lane._send_next)
+    sender.start()
+    is_connecting.wait()
+    for key, task in tasks.items():
+        if key.startswith("canceled"):
+            task.cancel()
+            await asyncio.wait([task])
+    del lane._start_sender
+    may_connect.set()
+    for key, task in tasks.items():
+        assert task.cancelled() or (await task)["id"] == key, f"the call {key} got the result of another call"
+    sender.join()
+`
+	for name, c := range map[string]struct{ arguments, want string }{
+		"part of a batch":          {`["canceled-1", "a", "canceled-2", "b"]`, "[[a b]]"},
+		"a whole batch":            {`["canceled-1", "canceled-2"]`, "[]"},
+		"a single call":            {`["canceled"]`, "[]"},
+		"after a failed handshake": {`["canceled", "a"], has_failed_to_connect=True`, "[[a]]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var mu sync.Mutex
+			var requests [][]string // The idempotency keys in each request.
+			script := prelude + "asyncio.run(reserve_and_cancel(" + c.arguments + "))"
+			runPython(t, script, func(w http.ResponseWriter, r *http.Request) {
+				keys := respondWithKeysAsIDs(w, r)
+				mu.Lock()
+				defer mu.Unlock()
+				requests = append(requests, keys)
+			})
+			if got := fmt.Sprint(requests); got != c.want {
+				t.Errorf("the node received requests with the keys %s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+// respondWithKeysAsIDs serves a reservation or a batch of reservations, and returns their idempotency keys.
+func respondWithKeysAsIDs(w http.ResponseWriter, r *http.Request) []string {
+	const reservation = `{"id":%q,"status":"reserved"}`
+	if key := r.Header.Get("Idempotency-Key"); key != "" {
+		fmt.Fprintf(w, reservation, key)
+		return []string{key}
+	}
+	var batch struct {
+		Reservations []struct {
+			Key string `json:"idempotency_key"`
+		} `json:"reservations"`
+	}
+	_ = json.NewDecoder(r.Body).Decode(&batch) // A malformed batch has no keys, which fails the test.
+	var keys, results []string
+	for _, item := range batch.Reservations {
+		keys = append(keys, item.Key)
+		results = append(results, fmt.Sprintf(`{"status":201,"reservation":`+reservation+`}`, item.Key))
+	}
+	fmt.Fprintf(w, `{"results":[%s]}`, strings.Join(results, ","))
+	return keys
 }

@@ -79,6 +79,15 @@ class Attempt:
         self.context = contextvars.copy_context()  # Tracing libraries read it when the attempt is sent alone.
         self._wakeup = threading.Lock()  # It is locked until the caller is woken.
         self._wakeup.acquire()
+        self._decision = threading.Lock()  # The first thread to acquire it decides whether the attempt is sent.
+
+    def start_sending(self) -> bool:
+        """Reports whether the sender may send the attempt. If so, prevent_sending fails from now on."""
+        return self._decision.acquire(blocking=False)
+
+    def prevent_sending(self) -> bool:
+        """Keeps an attempt that has left its queue from being sent. Returns False if it has had a connection."""
+        return self._decision.acquire(blocking=False)
 
     def limit(self, now: float) -> float:
         """Returns the time that a node gets for the attempt."""

@@ -210,14 +210,16 @@ class AsyncClient(Client):
             try:
                 await attempt.future
             except asyncio.CancelledError:
-                self._abandon(call, None if lane.withdraw(attempt) else attempt)
+                is_withdrawn = lane.withdraw(attempt) or (can_omit(attempt) and attempt.prevent_sending())
+                self._abandon(call, None if is_withdrawn else attempt)
                 raise
-            call.has_started |= attempt.answer is not None
+            if attempt.answer and not (can_omit(attempt) and attempt.answer.unsent):
+                call.has_started = True
             call.record(attempt)
         return call.result()
 
     def _abandon(self, call: Call, in_flight: Optional[Attempt]) -> None:
-        """Finishes a canceled call in the background, unless the call is a read or has never left the queue."""
+        """Finishes a canceled call in the background, unless the call is a read or has not started."""
         if call.route.request_class == "read" or not (in_flight or call.has_started):
             return
         call.deferred_wait = 0  # The buyer has left, so a rejection ends the call.
@@ -261,6 +263,14 @@ class AsyncClient(Client):
                 yield event
         finally:
             stream.abort()
+
+
+def can_omit(attempt: Attempt) -> bool:
+    """Reports whether a cancellation stops an attempt that has left its queue, but has no connection.
+
+    An action continues, because its buyer may have paid. An attempt that waits for units is aborted instead.
+    """
+    return attempt.request.route.request_class == "demand" and not attempt.abort_handle
 
 
 def webhook_event(secret: str, headers: Mapping[str, str], body: Union[bytes, str]) -> Event:

@@ -14,7 +14,7 @@ from .connection import Use
 from .lane import Capacity, Lane
 from .protocol import Answer, Request
 from .shared_reads import ReadLane
-from .transport import Exchange, Transport
+from .transport import Exchange, OnConnected, Transport
 from .waits import WaitLane
 
 BATCH_CAPACITY = Capacity(slots=2, slot_time=0.1, max_in_flight=16)
@@ -71,7 +71,11 @@ class Dispatcher:
 
     def _send_identical(self, use: Use, attempts: list[Attempt], on_connected: Callable[[], None]) -> None:
         """Sends a single attempt in the context of its caller, or the attempts of a shared read."""
-        exchange = partial(self._exchange, use, attempts[0].request, attempts, on_connected)
+        def omit_if_canceled(request: Request) -> Optional[Request]:
+            on_connected()
+            return request if attempts[0].start_sending() else None
+
+        exchange = partial(self._exchange, use, attempts[0].request, attempts, omit_if_canceled)
         answer = attempts[0].context.run(exchange) if len(attempts) == 1 else exchange()
         for attempt in attempts:
             attempt.answer = answer
@@ -84,12 +88,23 @@ class Dispatcher:
             for attempt in attempts:
                 attempt.must_resend_alone = True
             return
-        answer = self._exchange(use, batch_request(batch, attempts), attempts, on_connected)
+        included = attempts
+
+        def omit_canceled(request: Request) -> Optional[Request]:
+            nonlocal included
+            on_connected()
+            included = [attempt for attempt in attempts if attempt.start_sending()]
+            if len(included) == len(attempts):
+                return request
+            return request._replace(body=batch_request(batch, included).body) if included else None
+
+        answer = self._exchange(use, batch_request(batch, attempts), attempts, omit_canceled)
         if answer.status in BLOCKED_STATUSES:
             self._blocked_until[batch.route.path] = time.monotonic() + BLOCKED_TIME
-        split_answer(batch, answer, attempts)
+        attempts[0].answer = answer  # The lane reads it, even if that attempt was omitted.
+        split_answer(batch, answer, included)
 
-    def _exchange(self, use: Use, request: Request, attempts: list[Attempt], on_connected: Callable[[], None]) -> Answer:
+    def _exchange(self, use: Use, request: Request, attempts: list[Attempt], on_connected: OnConnected) -> Answer:
         """Sends a request. A shared read gets the longest time limit of its attempts, and a batch gets the shortest."""
         failover = self._transport.failover.get()
         is_post = request.route.method == "POST"

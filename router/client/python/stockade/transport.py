@@ -31,11 +31,14 @@ ADDRESS_ADVICE = "use an address such as https://10.0.0.1:8400"
 HEADER_VALUE = re.compile(r"[\t -~\x80-\xff]*")
 RATE_LIMIT = re.compile(r";\s*q=([0-9]{1,18})")  # The requests per second in the header RateLimit-Policy.
 
+# Runs when a request has a connection. It returns the request to send, or None if all of its calls have been canceled.
+OnConnected = Callable[[Request], Optional[Request]]
+
 
 class Exchange:
     """One request to one node, which another thread can abort."""
 
-    def __init__(self, use: Use, timeout: float, on_connected: Callable[[], None] = lambda: None) -> None:
+    def __init__(self, use: Use, timeout: float, on_connected: OnConnected = lambda request: request) -> None:
         self.sent = False  # Whether the request may have reached the node.
         self.is_aborted = False
         self._timeout = timeout
@@ -49,14 +52,17 @@ class Exchange:
         """Yields the response. The connection returns to its pool, unless the block raises an exception."""
         self._claim.is_probe = request.route is PROBE.route
         connection = pool.take(self._claim)
-        self._on_connected()
+        remaining = self._on_connected(request)
+        if remaining is None:
+            pool.keep(connection)
+            raise ConnectionAbortedError("the calls of the request were canceled")
         self._socket = connection.sock
         try:
             connection.sock.settimeout(self._timeout)
             if self.is_aborted:
                 raise ConnectionAbortedError("the attempt was aborted")
             self.sent = True
-            connection.request_in_one_write(request.route.method, request.url, request.body, request.headers)
+            connection.request_in_one_write(remaining.route.method, remaining.url, remaining.body, remaining.headers)
             with connection.getresponse() as response:
                 yield response
         except GeneratorExit:  # The reader of a stream has stopped, possibly during interpreter shutdown.
