@@ -20,6 +20,8 @@ const maxProbeDelay = 250
 const recheckInterval = 1_000
 /** The time limit of a check in which no node responds. */
 const checkTimeout = 2_000
+/** No call waits for the probe of an idle connection, so a busy node gets more time than for an attempt. */
+const idleProbeTimeout = 5_000
 /** Both ports serve this small static page without a token. */
 const probePath = '/problems/overloaded'
 /** Unlike a probe, this read fails at a node that cannot reach the leaders. The SKU need not exist. */
@@ -415,7 +417,12 @@ class Client {
   /** @type {(call: Call, url: string, limit: number, request: OutgoingRequest) => Promise<CompleteResponse>} */
   async #exchange({ node, signal }, url, limit, request) {
     const exchange = this.#transport(node + url, request)
-    const timer = setTimeout(() => exchange.abort(attemptTimedOut()), Math.max(1, limit))
+    const timeOut = () => {
+      const suspectConnections = exchange.countSuspectConnections?.() ?? 0
+      for (let probes = 0; probes < suspectConnections; probes++) void this.#probeIdleConnection(node)
+      exchange.abort(attemptTimedOut())
+    }
+    const timer = setTimeout(timeOut, Math.max(1, limit))
     /** @type {Error | undefined} */
     let unresponsive
     const stopMonitor = this.#monitor(node, (reason) => {
@@ -432,6 +439,27 @@ class Client {
       clearTimeout(timer)
       stopMonitor()
       signal?.removeEventListener('abort', abort)
+    }
+  }
+
+  /**
+   * Occupies one idle connection with a probe, and closes the connection unless it responds. A firewall can drop idle
+   * connections silently, and each would cost a whole attempt. Closing them all would hurt if the node is only busy,
+   * because it then has no time for handshakes either.
+   *
+   * @type {(node: string) => Promise<void>}
+   */
+  async #probeIdleConnection(node) {
+    /** @type {Exchange | undefined} */
+    let exchange
+    const timer = setTimeout(() => exchange?.abort(), idleProbeTimeout)
+    try {
+      exchange = this.#transport(node + probePath, { method: 'HEAD', headers: this.#credentials })
+      await exchange.response
+    } catch {
+      // The connection is closed.
+    } finally {
+      clearTimeout(timer)
     }
   }
 
@@ -722,6 +750,8 @@ class NodeSelector {
  * @typedef {object} Exchange A request in progress. It has no AbortSignal, because creating one is expensive.
  * @property {Promise<CompleteResponse>} response
  * @property {(reason?: unknown) => void} abort Closes the connection, unless the response is complete.
+ * @property {() => number} [countSuspectConnections] Returns the number of idle connections that a timeout of the request
+ *   would put in doubt. fetch needs no such count, because it replaces the failed connection for its next request.
  */
 
 /** @typedef {(url: string, request: OutgoingRequest) => Exchange} Transport */
@@ -767,6 +797,7 @@ function sendWithNode(module, url, request) {
   }
   // Node.js would send the body of a DELETE request without its length.
   if (request.body) outgoing.setHeader('Content-Length', Buffer.byteLength(request.body))
+  const startedAt = performance.now()
   /** @type {Exchange['abort']} */
   let abort = () => {}
   const response = new Promise((resolve, reject) => {
@@ -779,6 +810,7 @@ function sendWithNode(module, url, request) {
     outgoing.on('error', fail)
     outgoing.on('response', (incoming) => {
       keepIdleConnection(incoming)
+      lastResponseAt.set(incoming.socket, performance.now())
       const status = incoming.statusCode ?? 0
       const headers = { get: (/** @type {string} */ name) => incoming.headers[name.toLowerCase()]?.toString() ?? null }
       /** @type {Buffer[]} */
@@ -789,7 +821,27 @@ function sendWithNode(module, url, request) {
     })
   })
   outgoing.end(request.body)
-  return { response, abort }
+  return { response, abort, countSuspectConnections: () => countSuspectConnections(outgoing, startedAt) }
+}
+
+/** @type {WeakMap<import('node:net').Socket, number>} When the latest response on each connection began to arrive. */
+const lastResponseAt = new WeakMap()
+/** A firewall may have dropped a connection that has been idle for this many milliseconds. */
+const suspectIdleTime = 2_000
+
+/**
+ * Returns the number of idle connections to the node of a request, if the request has no response on a connection that
+ * had been idle. Otherwise, it returns 0, so that timeouts on the active connections of a busy node cause no probes.
+ *
+ * @type {(outgoing: import('node:http').ClientRequest & { agent?: import('node:http').Agent }, startedAt: number) => number}
+ */
+function countSuspectConnections({ agent, socket, reusedSocket }, startedAt) {
+  if (!socket || !reusedSocket) return 0
+  const idleTime = startedAt - (lastResponseAt.get(socket) ?? -Infinity)
+  if (idleTime < suspectIdleTime) return 0
+  // An application can replace the global agent with one that lacks these lists.
+  const [poolName] = Object.entries(agent?.sockets ?? {}).find(([, sockets]) => sockets?.includes(socket)) ?? []
+  return poolName ? (agent?.freeSockets?.[poolName]?.length ?? 0) : 0
 }
 
 /** The default global agent closes a connection that has been idle for this many milliseconds. */

@@ -22,6 +22,7 @@ class Connection(HTTPConnection):
     """An HTTP connection that can send the headers and the body of a request together."""
 
     use: Use  # The kind of request for which the connection was opened.
+    idle_since = 0.0  # When the connection last became idle in its pool.
     _collected: Optional[list[bytes]] = None  # The parts of the request that is being encoded.
 
     def request_in_one_write(self, method: str, url: str, body: Optional[bytes], headers: Mapping[str, str]) -> None:

@@ -96,6 +96,16 @@ class Pool:
                 while idle:
                     idle.pop().close()
 
+    def take_idle(self, min_idle_time: float) -> list[Connection]:
+        """Removes and returns the connections that have been idle for at least the given seconds."""
+        cutoff = time.monotonic() - min_idle_time
+        taken: list[Connection] = []
+        with self._lock:
+            for idle in self._idle.values():
+                taken += [connection for connection in idle if connection.idle_since <= cutoff]
+                idle[:] = [connection for connection in idle if connection.idle_since > cutoff]
+        return taken
+
     def _pop_idle_or_queue(self, claim: Claim) -> Optional[Connection]:
         """Returns the idle connection that was used last. If there is none, it queues the claim."""
         with self._lock:
@@ -128,6 +138,7 @@ class Pool:
             if self._claims[use] and connection.use in SOURCES[use]:
                 self._end(self._claims[use][0], connection)
                 return
+        connection.idle_since = time.monotonic()
         self._idle[connection.use].append(connection)
 
     def _start_handshakes(self, use: Use) -> None:

@@ -26,6 +26,8 @@ PROBE = Request(Route("HEAD", PROBE_PATH, "internal"), PROBE_PATH, {}, None, 0)
 # Unlike a probe, this read fails at a node that cannot reach the leaders. The SKU need not exist.
 RECOVERY_CHECK_PATH = "/v1/skus/stockade-probe/availability?consistency=strong"
 RECOVERY_CHECK = Request(Route("GET", RECOVERY_CHECK_PATH, "read"), RECOVERY_CHECK_PATH, {}, None, 0)
+SUSPECT_IDLE_TIME = 2.0  # After a timeout, the connections that have been idle for this many seconds are probed.
+IDLE_PROBE_TIMEOUT = 5.0  # No call waits for such a probe, so a busy node gets more time than for an attempt.
 NETWORK_ERRORS = (OSError, HTTPException, ValueError)
 ADDRESS_ADVICE = "use an address such as https://10.0.0.1:8400"
 HEADER_VALUE = re.compile(r"[\t -~\x80-\xff]*")
@@ -126,13 +128,28 @@ class Transport:
                 answer = read_answer(response)
         except NETWORK_ERRORS as cause:
             was_canceled = exchange.is_aborted and not isinstance(cause, UnresponsiveError)
-            # After a failover of a load balancer, all connections are broken but look open. Each would cost a retry.
-            if exchange.sent and not was_canceled and not failover.is_busy(at, sent_at):
+            has_timed_out = isinstance(cause, socket.timeout) and not isinstance(cause, UnresponsiveError)
+            if exchange.sent and has_timed_out:
+                self._probe_idle_connections(at)
+            elif exchange.sent and not was_canceled and not failover.is_busy(at, sent_at):
+                # After a failover of a load balancer, all connections are broken but look open. Each costs a retry.
                 pool.close_idle()
             return Answer(0, cause=cause, node=self.nodes[at].url, unsent=not exchange.sent)
         if answer.shows_service(request.url):
             failover.served_at[at] = time.monotonic()
         return answer
+
+    def _probe_idle_connections(self, at: int) -> None:
+        """Keeps calls off the idle connections to a node until each connection has responded to a probe.
+
+        A firewall can drop idle connections silently, and each would cost a whole attempt. Closing them all would hurt
+        if the node is only busy, because it then has no time for handshakes either.
+        """
+        pool = self._pools.get()[at]
+        probe = self.prepare(at, PROBE)
+        for connection in pool.take_idle(SUSPECT_IDLE_TIME):
+            if not start_job(partial(keep_if_responsive, pool, connection, probe)):
+                connection.close()
 
     def _return_if_recovered(self) -> None:
         """Returns to the starting node if it serves calls again. The next call can use the connection of this check."""
@@ -168,6 +185,18 @@ class Transport:
         """Returns a copy of a request with the node's path prefix and the client's headers."""
         url = self.nodes[at].path_prefix + request.url
         return Request(request.route, url, {**self._headers, **request.headers}, request.body, request.wait)
+
+
+def keep_if_responsive(pool: Pool, connection: Connection, probe: Request) -> None:
+    """Returns a connection to its pool if the probe gets a response, and otherwise closes the connection."""
+    try:
+        connection.sock.settimeout(IDLE_PROBE_TIMEOUT)
+        connection.request_in_one_write(probe.route.method, probe.url, probe.body, probe.headers)
+        connection.getresponse().close()
+    except NETWORK_ERRORS:
+        connection.discard()
+    else:
+        pool.keep(connection)
 
 
 def valid_addresses(nodes: Sequence[str]) -> list[Address]:
