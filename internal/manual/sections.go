@@ -1,6 +1,7 @@
 package manual
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/yuin/goldmark/ast"
@@ -23,7 +24,14 @@ type Passage struct {
 	Text string
 	// Subject is the first cell of a table row, such as the flag or the term that the row explains.
 	Subject string
+	// IsLabel marks a paragraph that only classifies its section, such as the summary or "Severity: warning".
+	IsLabel bool
+	IsCode  bool
 }
+
+// labelName matches the start of the labels that the runbooks and the reference have. A pattern for any name before a colon
+// would also match sentences, such as warnings.
+var labelName = regexp.MustCompile(`^(Severity|Port|Client methods|See also): `)
 
 // Sections returns the sections of a page in order. The heading of the first section is the page's title.
 func Sections(markdown []byte) []Section {
@@ -47,12 +55,12 @@ func Sections(markdown []byte) []Section {
 			anchor, _ := id.([]byte)
 			sections = append(sections, Section{Heading: plainText(node, markdown), Anchor: string(anchor), Summary: summaryOf(node, markdown)})
 		case *ast.Paragraph, *ast.TextBlock:
-			addPassage(Passage{Text: plainText(node, markdown)})
+			addPassage(Passage{Text: plainText(node, markdown), IsLabel: isLabel(node, markdown)})
 		case *tableast.TableRow:
 			addPassage(Passage{Text: plainText(node, markdown), Subject: plainText(node.FirstChild(), markdown)})
 		case *ast.FencedCodeBlock:
 			if isShown := string(node.Language(markdown)) != "mermaid"; isShown {
-				addPassage(Passage{Text: collapseSpaces(string(node.Lines().Value(markdown)))})
+				addPassage(Passage{Text: collapseSpaces(string(node.Lines().Value(markdown))), IsCode: true})
 			}
 		default:
 			return ast.WalkContinue, nil
@@ -68,6 +76,14 @@ func summaryOf(heading *ast.Heading, markdown []byte) string {
 		return ""
 	}
 	return plainText(paragraph, markdown)
+}
+
+// isLabel reports whether a paragraph is a summary, or a name with its value.
+func isLabel(paragraph ast.Node, markdown []byte) bool {
+	if heading, isBelowHeading := paragraph.PreviousSibling().(*ast.Heading); isBelowHeading && summaryOf(heading, markdown) != "" {
+		return true
+	}
+	return labelName.MatchString(plainText(paragraph, markdown))
 }
 
 // plainText returns the text that a reader sees in a node, on one line. A middle dot separates the cells of a row.

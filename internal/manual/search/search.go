@@ -28,7 +28,8 @@ type Result struct {
 	Title   string `json:"title"`
 	Anchor  string `json:"anchor"`
 	Heading string `json:"heading"`
-	// Passage is the paragraph, table row or code block that matches best. It is empty if the section has only a heading.
+	// Passage is the paragraph, table row or code block that answers the query best. One that ends with a colon is
+	// followed by the next one.
 	Passage string `json:"passage"`
 	// Matches lists the words and names in Passage that match the query.
 	Matches []string `json:"matches"`
@@ -71,7 +72,8 @@ func (x *index) find(query string) []Result {
 	cache := termCache{}
 	for _, i := range ranked[:min(maxCandidates, len(ranked))] {
 		e := x.entries[i]
-		passage, passageScore := x.bestPassage(e, terms, cache)
+		passageScore := slices.Max(append(x.passageScores(e, terms, cache), 0)) // A section can have no passages.
+		passage := x.excerpt(i, terms, cache)
 		result := Result{Page: e.page, Title: e.title, Anchor: e.Anchor, Heading: e.Heading, Passage: passage}
 		result.Matches = matchingTokens(passage, terms, cache)
 		candidates = append(candidates, candidate{result, scores[i] + passageWeight*pageWeight(e.page)*passageScore})
@@ -125,16 +127,15 @@ func (x *index) completions(prefix string) []string {
 	return found
 }
 
-// bestPassage returns the passage of an entry that has the rarest terms of the query, and its score. The first passage wins a tie.
-func (x *index) bestPassage(e entry, terms []string, cache termCache) (text string, score float64) {
+// passageScores returns the score of each passage of an entry, which is the rarity of the query's terms in it and in the heading.
+func (x *index) passageScores(e entry, terms []string, cache termCache) []float64 {
 	headingTerms := append(cache.termsOf(e.Heading), definitionTerm(e.Heading), definitionTerm(e.Summary))
+	scores := make([]float64, len(e.Passages))
 	for i, passage := range e.Passages {
 		present := slices.Concat(cache.termsOf(passage.Text), headingTerms, []string{definitionTerm(passage.Subject)})
-		if sum := x.sumRarities(terms, present); i == 0 || sum > score {
-			text, score = passage.Text, sum
-		}
+		scores[i] = x.sumRarities(terms, present)
 	}
-	return text, score
+	return scores
 }
 
 // matchingTokens returns the distinct tokens of a text that have one of the terms.

@@ -147,3 +147,36 @@ func FuzzFind(f *testing.F) {
 		}
 	})
 }
+
+func TestExcerptShowsTheAnswer(t *testing.T) {
+	for name, c := range map[string]struct{ page, query, want string }{
+		"label below a title": {"# Disk full\n\nSeverity: `critical`\n\n## Meaning\n\nNo space is left.\n", "critical disk", "No space is left."},
+		"summary and labels":  {"# POST /mugs\n\n**Create a mug**\n\nPort: admin.\n\nClient methods: `Create`.\n\nAdds one.\n", "create mug", "Adds one."},
+		"heading alone":       {"# Mugs\n\n## Sizes\n\nThere are three.\n", "mugs", "There are three."},
+		"lead-in":             {"# Ports\n\nAllow these connections:\n\n- TCP to 8400\n", "ports", "Allow these connections: TCP to 8400"},
+		"command above text":  {"# Failover\n\n```sh\nmake failover\n```\n\nIt takes a second.\n", "failover", "It takes a second."},
+		"matching command":    {"# Failover\n\nIt takes a second.\n\n```sh\nmake kills\n```\n", "failover kills", "make kills"},
+		"only a label":        {"# Mugs\n\nClient methods: `putCup`.\n\nAdds one.\n", "putCup", "Client methods: putCup."},
+		"warning":             {"# Mugs\n\n**Warning:** They break.\n\nThey are blue.\n", "mugs", "Warning: They break."},
+	} {
+		results := newIndex(map[string][]byte{"a.md": []byte(c.page)}).find(c.query)
+		if len(results) == 0 || results[0].Passage != c.want {
+			t.Errorf("%s: the search returned %+v, want the passage %q first", name, results, c.want)
+		}
+	}
+}
+
+func TestNoHeadingFindsOnlyALabel(t *testing.T) {
+	label := regexp.MustCompile(`^[A-Z][a-z]+( [a-z]+)?: |^$`) // It also matches the labels that the search does not know.
+	x := manualIndex()
+	for _, e := range x.entries {
+		if e.Summary == "" && e.Heading != e.title {
+			continue
+		}
+		for _, r := range x.find(e.Heading) {
+			if r.Page == e.page && r.Anchor == e.Anchor && (label.MatchString(r.Passage) || r.Passage == e.Summary) {
+				t.Errorf("the result for %q shows %q, want a passage that explains the heading", e.Heading, r.Passage)
+			}
+		}
+	}
+}

@@ -121,8 +121,10 @@ export function showChosenPassage(/** @type {Element} */ heading) {
   const withoutSeparators = (/** @type {string | null} */ text) => (text ?? '').replace(/[\s·]/g, '');
   const wanted = withoutSeparators(chosen.passage);
   const candidates = [...heading.parentElement?.querySelectorAll('p, li, tr, pre') ?? []];
+  // The passage of a result continues beyond a paragraph that ends with a colon.
+  const startsPassage = (/** @type {string} */ text) => text.startsWith(wanted) || (text.endsWith(':') && wanted.startsWith(text));
   const passage = candidates.find((candidate) =>
-    heading.compareDocumentPosition(candidate) & Node.DOCUMENT_POSITION_FOLLOWING && withoutSeparators(candidate.textContent).startsWith(wanted));
+    heading.compareDocumentPosition(candidate) & Node.DOCUMENT_POSITION_FOLLOWING && startsPassage(withoutSeparators(candidate.textContent)));
   if (!passage) return;
   passage.classList.add('found');
   if (passage.getBoundingClientRect().bottom > innerHeight) passage.scrollIntoView({block: 'center'});
