@@ -31,6 +31,7 @@ func TestManualNavigation(t *testing.T) {
 	b := openBrowser(t, startDevCluster(t, "--nodes", "1", "--seed", "none"))
 	b.runSteps(
 		step{"search", b.checkManualSearch},
+		step{"excerpt with a command", b.checkExcerptOfTwoPassages},
 		step{"back", b.checkManualKeepsPosition},
 		step{"phone", b.checkManualOnPhone},
 	)
@@ -73,6 +74,13 @@ func (b *browser) checkManualSearch() {
 	// All queries had one entry in the history.
 	eval[any](b, `history.go(-2)`)
 	b.waitFor(`document.querySelector('.docs h1').textContent === 'Stockade manual'`)
+}
+
+func (b *browser) checkExcerptOfTwoPassages() {
+	b.searchManual("create a support bundle")
+	b.waitFor(`document.querySelector('.manual-results p')?.textContent.includes('stockade support --to')`)
+	b.do(chromedp.KeyEvent(kb.Enter))
+	b.waitFor(`document.querySelector('p.found')?.textContent.endsWith('attach a support bundle:')`)
 }
 
 func (b *browser) checkManualKeepsPosition() {
