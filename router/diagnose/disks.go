@@ -48,7 +48,7 @@ func IsDiskAlmostFull(freeBytes, totalBytes uint64) bool {
 // IsDiskFull reports whether a disk has no room for a node's next write. It returns false if the size is 0, which means
 // unknown.
 func IsDiskFull(freeBytes, totalBytes uint64) bool {
-	return totalBytes > 0 && freeBytes < fullDiskFreeBytes
+	return totalBytes > 0 && freeBytes < FullDiskFreeBytes
 }
 
 func exitedWithFullDisk(n *api.Node) bool { return n.Fault != nil && n.Fault.DiskFull }

@@ -22,8 +22,8 @@ const (
 	MemoryWarningRatio = 0.7
 	MinDiskFreeRatio   = 0.1                    // The fraction of a disk that must be free.
 	MaxClockSkew       = 500 * time.Millisecond // The largest acceptable difference between clocks.
-	// fullDiskFreeBytes is the free space below which a disk counts as full.
-	fullDiskFreeBytes = 1_000_000
+	// FullDiskFreeBytes is the free space below which a disk counts as full.
+	FullDiskFreeBytes = 1_000_000
 	// SlowFsync is the typical duration of an fsync above which a disk is slow. It is also the duration from which a
 	// leader gives way to nodes with much faster disks.
 	SlowFsync = 30 * time.Millisecond
