@@ -32,6 +32,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
 import javax.net.ssl.SSLContext;
+import javax.net.ssl.SSLHandshakeException;
 import javax.net.ssl.TrustManagerFactory;
 
 /**
@@ -222,6 +223,7 @@ public final class Stockade {
   private static boolean isConnectFailure(Throwable error) {
     return error instanceof ConnectException
         || error instanceof HttpConnectTimeoutException
+        || error instanceof SSLHandshakeException
         || error instanceof CertificateException
         || (error.getCause() != null && isConnectFailure(error.getCause()));
   }

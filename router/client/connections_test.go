@@ -96,6 +96,7 @@ func (n *slowTLSNode) run(t *testing.T, test func(t *testing.T, c *Client)) {
 		defer c.Close()
 		d := dialerOf(c)
 		d.transport.Proxy = nil
+		d.lookUp = func(context.Context, string) ([]string, error) { return nil, nil }
 		d.dialTCP = func(ctx context.Context, _, address string) (net.Conn, error) {
 			return network.Host("shop").Dial(ctx, "", address)
 		}

@@ -17,7 +17,6 @@ import (
 // This file opens one connection. handshakes.go decides when.
 
 const (
-	// dialTimeout applies to each address of a name.
 	dialTimeout = time.Second
 	// handshakeTimeout is longer than a busy node lets a handshake wait.
 	handshakeTimeout = 6 * time.Second
@@ -78,24 +77,46 @@ func (d *dialer) open(ctx context.Context, to endpoint, hints []string) (*connec
 	return &connection{ClientConn: opened, socket: request.socket}, nil
 }
 
-// dialAnyAddress connects to HOST:PORT. net.Dialer moves on at once from an address that refuses, but gives a silent address all
-// of dialTimeout. In that case, dialAnyAddress tries the host's other addresses.
+// dialAnyAddress connects to HOST:PORT. net.Dialer gives a silent address all of dialTimeout, and its error does not say which
+// addresses it has tried. After a failure, dialAnyAddress therefore tries all addresses of the host at once.
 func (d *dialer) dialAnyAddress(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := d.dialTCP(ctx, network, address)
-	failure, ok := errors.AsType[*net.OpError](err)
-	if !ok || failure.Addr == nil || !failure.Timeout() {
+	if _, isUnknownHost := errors.AsType[*net.DNSError](err); err == nil || isUnknownHost {
 		return conn, err
 	}
-	host, port, _ := net.SplitHostPort(address) // The dial has validated the address.
-	addresses, _ := d.lookUp(ctx, host)         // The error of the dial says more.
-	for _, ip := range addresses {
-		if other := net.JoinHostPort(ip, port); other != failure.Addr.String() {
-			if conn, err := d.dialTCP(ctx, network, other); err == nil {
-				return conn, nil
-			}
-		}
+	host, port, _ := net.SplitHostPort(address) // A malformed address has no host to look up.
+	ips, _ := d.lookUp(ctx, host)               // The error of the dial says more.
+	if len(ips) < 2 {
+		return nil, err
+	}
+	if conn := d.dialFastest(ctx, network, ips, port); conn != nil {
+		return conn, nil
 	}
 	return nil, err
+}
+
+// dialFastest returns a connection to the address that accepts first, or nil if none does.
+func (d *dialer) dialFastest(ctx context.Context, network string, ips []string, port string) (fastest net.Conn) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan net.Conn)
+	for _, ip := range ips {
+		go func() {
+			conn, _ := d.dialTCP(ctx, network, net.JoinHostPort(ip, port))
+			results <- conn
+		}()
+	}
+	for range ips {
+		switch conn := <-results; {
+		case conn == nil:
+		case fastest == nil:
+			fastest = conn
+			cancel()
+		default:
+			_ = conn.Close()
+		}
+	}
+	return fastest
 }
 
 func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {

@@ -82,7 +82,7 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 		defer cancel()
 		stopWatchingClose := context.AfterFunc(c.lifetime, cancel)
 		defer stopWatchingClose()
-		hasBegun := false
+		hasBegun, startedAt := false, time.Now()
 		mustSpool := c.spoolDir != ""
 		n := c.nodes.pick(time.Now(), nil)
 		for failures := 0; ; failures++ {
@@ -114,7 +114,8 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 			if !hasBegun && isMisconfigured(err) { // Only one of the nodes behind an address may be misconfigured.
 				triesPerNode, delay = misconfigurationProof, 0
 			}
-			unreachable := !hasBegun && failures+1 >= triesPerNode*c.nodes.size()
+			isConnecting := errors.Is(err, errNoConnection) && time.Since(startedAt) < handshakeTimeout
+			unreachable := !hasBegun && !isConnecting && failures+1 >= triesPerNode*c.nodes.size()
 			if isFinalStreamError(err) || unreachable || ctx.Err() != nil {
 				yield(api.Event{}, errors.Join(asStreamError(err), ctx.Err()))
 				return

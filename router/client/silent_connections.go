@@ -9,10 +9,15 @@ import (
 // This file finds the idle connections that a middlebox has forgotten. They look open, so each would cost a call a whole
 // attempt. A timeout alone does not justify closing them, because a busy node completes few new handshakes.
 
-// minIdleTimeBeforeProbe limits how often a connection is probed while calls with short timeouts keep failing.
-const minIdleTimeBeforeProbe = 2 * time.Second
+const (
+	// minSilenceBeforeProbes keeps an impatient caller from causing probes.
+	minSilenceBeforeProbes = time.Second
+	// minIdleTimeBeforeProbe spares the connections that have just worked.
+	minIdleTimeBeforeProbe = 2 * time.Second
+)
 
-// probeIdleConnections withholds the connections that have been idle for a while until they have answered a probe.
+// probeIdleConnections withholds the connections that have been idle for a while, until they have responded to a probe.
+// Meanwhile, they do not count as open, so that requests open new ones or move to another node.
 func (p *pool) probeIdleConnections(n *node) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -22,25 +27,28 @@ func (p *pool) probeIdleConnections(n *node) {
 			conn := g.idle[0]
 			g.idle = g.idle[1:]
 			conn.idleTimer.Stop()
-			go conn.releaseIfResponsive(n) // It ends within handshakeTimeout.
+			g.openConns--
+			go conn.probe(n) // It ends within idleConnTimeout.
 		}
 	}
 }
 
-// releaseIfResponsive returns the connection to its pool if it answers a probe, and closes it otherwise. It waits for as long
-// as a replacement could take.
-func (c *connection) releaseIfResponsive(n *node) {
-	ctx, cancel := context.WithTimeout(c.pool.transport.lifetime, handshakeTimeout)
+// probe returns a withheld connection to its pool if it responds. A stalled node gets as much time as an idle connection has.
+func (c *connection) probe(n *node) {
+	ctx, cancel := context.WithTimeout(c.pool.transport.lifetime, idleConnTimeout)
 	defer cancel()
+	var res *http.Response
 	req, err := http.NewRequestWithContext(ctx, http.MethodHead, n.baseURL+probePath, nil)
+	if err == nil {
+		res, err = c.RoundTrip(req)
+	}
 	if err != nil {
-		c.discard()
+		_ = c.Close()
 		return
 	}
-	res, err := c.RoundTrip(req)
-	if err != nil {
-		c.discard()
-		return
-	}
-	_ = (&responseBody{ReadCloser: res.Body, conn: c, isLast: res.Close}).Close()
+	c.pool.mu.Lock()
+	c.group.openConns++
+	c.pool.mu.Unlock()
+	res.Body = &responseBody{ReadCloser: res.Body, conn: c, isLast: res.Close}
+	_ = res.Body.Close() // This releases the connection.
 }

@@ -39,13 +39,15 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if err != nil {
 			return nil, err // The client's request bodies need no Close.
 		}
+		sentAt := time.Now()
 		res, err := conn.RoundTrip(req)
 		if err == nil {
 			res.Body = &responseBody{ReadCloser: res.Body, conn: conn, isLast: res.Close}
 			return res, nil
 		}
 		conn.discard()
-		if conn.isReused && errors.Is(context.Cause(req.Context()), context.DeadlineExceeded) {
+		hasTimedOut := errors.Is(context.Cause(req.Context()), context.DeadlineExceeded)
+		if conn.isReused && hasTimedOut && time.Since(sentAt) >= minSilenceBeforeProbes {
 			p.probeIdleConnections(trace.node)
 		}
 		// The server may have closed an idle connection just as the request was sent, which is no failure of the node.

@@ -129,12 +129,12 @@ func TestHAProxyChoosesBackendByBody(t *testing.T) {
 		"\nbackend shared-waits\n", "\nbackend shared-waits\n  http-request set-header Backend shared-waits\n")
 	large := strings.Repeat("x", 30_000)
 	for _, c := range []struct{ path, body, want string }{
-		{"/v1/reservations", "", "HTTP/1.1 routers"},
-		{"/v1/reservations", "wait_ms", "HTTP/2.0 shared-waits"},
+		{"/v1/reservations", "wait_ms: 0", "HTTP/1.1 routers"},
+		{"/v1/reservations", "wait_ms: 10", "HTTP/2.0 shared-waits"},
 		{"/v1/reservations", large, "HTTP/1.1 waiting"},
 		{"/v1/reservations/batch", large, "HTTP/1.1 routers"},
-		{"/v1/reservations/batch", "wait_ms", "HTTP/2.0 shared-waits"},
-		{"/v1/reservations/batch", "wait_ms" + large, "HTTP/1.1 waiting"},
+		{"/v1/reservations/batch", "wait_ms: 10", "HTTP/2.0 shared-waits"},
+		{"/v1/reservations/batch", "wait_ms: 10" + large, "HTTP/1.1 waiting"},
 	} {
 		if got := string(apitest.MustCall(t, http.StatusOK, http.MethodPost, front, c.path, "", []string{c.body}).Body); got != c.want {
 			t.Errorf("%s with the body %.20q arrived as %q, want %q", c.path, c.body, got, c.want)

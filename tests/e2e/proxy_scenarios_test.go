@@ -23,7 +23,8 @@ import (
 )
 
 const (
-	waitSKU = "sold-out"
+	waitSKU         = "sold-out"
+	concurrentWaits = 100
 	// slowHandshake is a delay that a busy router can cause, and that fits into one attempt of a client.
 	slowHandshake = 1500 * time.Millisecond
 )
@@ -33,6 +34,7 @@ type proxiedSale struct {
 	routers        []*proctest.Process
 	front          string // It is empty without a proxy.
 	handshakeDelay atomic.Int64
+	connections    atomic.Int64 // How many the routers have received.
 	batching       *client.Client
 	unbatched      *client.Client // Each of its callers has its own request in progress when a fault begins.
 	sold           atomic.Int64
@@ -49,7 +51,9 @@ func TestProxyScenarios(t *testing.T) {
 			s := startProxiedSale(t, node, proxy)
 			// The scenarios take the outer test, because the routers that they start must outlive them.
 			s.checkSlowHandshakes(t)
-			s.checkLargeBatchesBesideWaits(t)
+			if opened := s.checkLargeBatchesBesideWaits(t); proxy == "haproxy" && opened >= concurrentWaits/2 {
+				t.Errorf("HAProxy opened %d connections for %d waits, want them to share a few", opened, concurrentWaits)
+			}
 			s.checkStartingRouter(t)
 			s.checkRestarts(t)
 			s.checkFrozenRouter(t)
@@ -116,6 +120,7 @@ func (s *proxiedSale) startDelayingRelay(t *testing.T, router *proctest.Process)
 	}
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			s.connections.Add(1)
 			go relay(conn)
 		}
 	}()
@@ -149,21 +154,28 @@ func (s *proxiedSale) checkSlowHandshakes(t *testing.T) {
 	callTogether(t, "checkouts with slow handshakes", 20, s.checkout(t, s.unbatched))
 }
 
-func (s *proxiedSale) checkLargeBatchesBesideWaits(t *testing.T) {
-	callTogether(t, "checkouts before the waits", 20, s.checkout(t, s.batching))
-	s.handshakeDelay.Store(int64(slowHandshake))
-	defer s.handshakeDelay.Store(0)
-	const waits = 60
-	waiting := startLoad(fromCallers(waits, 0).limitedTo(waits), func(int) error {
+// startWaits starts concurrent reservations that must end as sold out.
+func (s *proxiedSale) startWaits(t *testing.T, schedule loadSchedule) *loadRun {
+	return startLoad(schedule, func(int) error {
 		_, err := s.batching.Reserve(t.Context(), "", api.ReserveRequest{SKU: waitSKU, Quantity: 1, WaitMS: 2000})
 		if errors.Is(err, client.InsufficientStock) {
 			return nil
 		}
 		return errors.Join(errors.New("want the rejection of a sold-out SKU"), err)
 	})
+}
+
+// checkLargeBatchesBesideWaits returns the number of new connections to the routers.
+func (s *proxiedSale) checkLargeBatchesBesideWaits(t *testing.T) (opened int64) {
+	callTogether(t, "checkouts before the waits", 20, s.checkout(t, s.batching))
+	s.handshakeDelay.Store(int64(slowHandshake))
+	defer s.handshakeDelay.Store(0)
+	before := s.connections.Load()
+	waits := s.startWaits(t, fromCallers(concurrentWaits, 0).limitedTo(concurrentWaits))
 	callTogether(t, "checkouts in large batches", 500, s.checkout(t, s.batching))
-	waiting.wait()
-	waiting.expectNoFailures(t, "waits")
+	waits.wait()
+	waits.expectNoFailures(t, "waits")
+	return s.connections.Load() - before
 }
 
 // checkStartingRouter keeps one router from joining. A proxy must avoid it even for callers that never retry.
@@ -193,6 +205,9 @@ func (s *proxiedSale) checkRestarts(t *testing.T) {
 	sellMore := func() { waitForReservations(t, &s.sold, s.sold.Load()+200) }
 	run := startLoad(fromCallers(16, reservePause), s.checkout(t, s.unbatched))
 	defer run.expectNoFailures(t, "checkouts during restarts") // The failures can explain a t.Fatal below.
+	waits := s.startWaits(t, fromCallers(8, 0))
+	defer waits.expectNoFailures(t, "waits during restarts")
+	defer waits.stop()
 	run.stopAfter(func() {
 		for _, router := range s.routers {
 			sellMore()

@@ -2471,6 +2471,7 @@ const isCertificateError = (error) =>
 const unsent = (error) =>
   error instanceof UnbuildableError ||
   isCertificateError(error) ||
+  /before secure TLS connection was established/.test(causeOf(error).message ?? '') || // A starting router does that.
   /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(causeOf(error).code ?? '')
 
 /** @type {(attempt: number) => number} */

@@ -20,7 +20,7 @@ const maxPreviewedItems = 10
 // comparison can find its SKU.
 const gapWarning = "THE FILES HAVE A GAP, so any SKU may lack orders. A gap pauses no SKU, so keep all sales stopped.\n" +
 	"Run the command again with the missing files. If they are lost, add your own list of the orders of that period.\n" +
-	"Then repeat its pauses, policy changes and erasures from your own records, and count the SKUs whose stock it changed."
+	"Then repeat its pauses, policy changes and erasures from your own records, and count the SKUs whose stock changed."
 
 // sourceEnd says from where on the files of a re-entry know nothing, and which of them prove nothing.
 type sourceEnd struct {

@@ -147,10 +147,10 @@ func (c *collector) findGaps(shard allocator.ShardID, gaps map[*chain]*gap) {
 	covered, coveredAt := c.backup.endPosition(shard), c.backup.logTime(shard)
 	var furthest, furthestFile *chain // The chains that reach furthest so far: any one, and one of an event file.
 	// An inactive shard has no events, and its position in the backup can be far older than in the files.
-	mayHaveEvents := int(shard) < c.backup.activeShards()
+	mayHaveEvents := int(shard) < c.backup.activeShards() || c.recovered.endOf(shard).CompleteFrom > 0
 	for _, next := range chains {
 		s := &next.spans[shard]
-		if (mayHaveEvents || next.isLists) && covered.Before(s.from) && !mayContinue(furthestFile, next) {
+		if mayHaveEvents && covered.Before(s.from) && !mayContinue(furthestFile, next) {
 			g := cmp.Or(gaps[next], &gap{before: furthest, since: coveredAt})
 			g.since = min(g.since, coveredAt)
 			g.until = max(g.until, cmp.Or(s.firstAt, next.firstAt))

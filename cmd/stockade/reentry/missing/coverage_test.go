@@ -173,8 +173,13 @@ func TestEndsOfRecoveredLists(t *testing.T) {
 	})
 	f := newEmptyFixture(t, 1)
 	check(t, os.WriteFile(f.path+EndsSuffix, []byte(f.expand(ends(1, end(0, 30, 9, "")))), 0o600))
+	afterSplit := newExport()
+	early, late := afterSplit.write(0, 1, 1), afterSplit.write(1, 1)
+	damagedNewShard := ends(0, end(0, 30, 9, ""), end(1, 30, 5, `,"complete_from":16`))
 	f.expectCoverage(t, map[string]readCase{
-		"unreadable events after a split": {[]string{ends(0, end(0, 30, 9, ""), end(1, 30, 5, `,"complete_from":16`))}, "gap backup..a:1 0..5; end 5"},
+		"a file that starts after them":   {[]string{damagedNewShard, late}, "gap backup..b:1 0..2; end 5"},
+		"files that have them":            {[]string{damagedNewShard, early, late}, "end 5"},
+		"unreadable events after a split": {[]string{damagedNewShard}, "gap backup..a:1 0..5; end 5"},
 		"ends beside the backup":          {[]string{erasure}, "end 9"},
 	})
 }

@@ -74,19 +74,16 @@ func (c *collector) addEndsItem(origin Origin, item *EndsItem) error {
 	return c.checkBackupID(item.ListItem)
 }
 
-// lacksEnds reports whether the files have lists of a recovery, but not their ends.
-func (r *recoveredLists) lacksEnds() bool { return r.ends == nil && len(r.lineCounts) > 0 }
-
-// endOf returns the time at which the lists of a shard end, or zero if that is unknown.
-func (r *recoveredLists) endOf(shard allocator.ShardID) api.Time {
+// endOf returns the end of a shard's lists, which is zero if it is unknown.
+func (r *recoveredLists) endOf(shard allocator.ShardID) ShardEnd {
 	if r.ends != nil {
 		for _, end := range r.ends.Shards {
 			if end.Shard == shard {
-				return end.EndsAt
+				return end
 			}
 		}
 	}
-	return 0
+	return ShardEnd{}
 }
 
 // finishRecoveredLists adds what the lists of "cluster recover" cover, and lists the shards that have no source.

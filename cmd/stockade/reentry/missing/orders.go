@@ -141,7 +141,7 @@ func (c *collector) finishOrder(id allocator.ReservationID, sources *orderSource
 	}
 	state, problem := sources.newestState(&saved)
 	order.Origin = state.origin
-	order.ShippedAt, order.ReturnedAt = sources.movementTimes(state, c.recovered.endOf(id.Shard))
+	order.ShippedAt, order.ReturnedAt = sources.movementTimes(state, c.recovered.endOf(id.Shard).EndsAt)
 	if saved.Status == "" && c.backup.ledgers[id.Shard].WasPurged(id) {
 		problem = "is older than the backup, which has purged it"
 	}

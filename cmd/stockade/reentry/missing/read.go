@@ -74,7 +74,8 @@ func Read(ctx context.Context, backupPath string, paths []string, progress func(
 			return nil, err
 		}
 	}
-	if c.recovered.lacksEnds() { // A script may name only the four lists.
+	hasLists := len(c.recovered.lineCounts) > 0 || slices.Contains(paths, backupPath+"."+string(OrderList)+".jsonl")
+	if hasLists && c.recovered.ends == nil { // A script may name only the four lists.
 		if err := addFile(backupPath + EndsSuffix); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return nil, err
 		}
