@@ -72,7 +72,9 @@ func (c *call) submitActions(items []api.Action, finished chan struct{}) router.
 	response.originOf = func(i int) problems.Origin {
 		a := &items[i]
 		safeToRetry := a.Op != api.ActionReturn || a.IdempotencyKey != ""
-		return problems.Origin{IDSalt: c.idSalt, Op: string(a.Op), BatchItemPointer: "/actions/" + strconv.Itoa(i), SafeToRetry: safeToRetry}
+		return problems.Origin{
+			IDSalt: c.idSalt, Op: string(a.Op), BatchItemPointer: "/actions/" + strconv.Itoa(i), SafeToRetry: safeToRetry, ReturnFrom: a.From,
+		}
 	}
 	if len(valid) == 0 {
 		response.Finish(nil)

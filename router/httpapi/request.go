@@ -31,6 +31,7 @@ type request struct {
 	ifMatch        uint64 // Zero accepts any version.
 	ifNoneMatch    bool
 	isBulkPause    bool
+	returnFrom     api.ReturnFrom
 
 	fieldErrors []api.FieldError // The errors in headers, parameters and the body as a whole.
 	body        *bytes.Buffer

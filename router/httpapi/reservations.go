@@ -76,6 +76,7 @@ func getReservation(c *call) error {
 // submitAction starts an action on the reservation in the path. The response is written asynchronously.
 func (c *call) submitAction(a api.Action) error {
 	a.ID = c.pathArgs[0]
+	c.returnFrom = a.From
 	if !c.isRestrictedToPrefix() {
 		c.inFlight = c.Router.ActAsync(c.ctx, &a, c.onReservationResult)
 		return errResponsePending

@@ -61,7 +61,8 @@ type Origin struct {
 	BatchItemPointer string           // The JSON Pointer of the batch item, or "" for the whole body.
 	SafeToRetry      bool             // A retry cannot apply the request twice.
 
-	CreateOnly bool // The request has If-None-Match: *.
+	CreateOnly bool           // The request has If-None-Match: *.
+	ReturnFrom api.ReturnFrom // The from field of a return.
 }
 
 // Describe converts an error into the problem that the API returns. The code Internal indicates a bug, which the
@@ -246,10 +247,13 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	p.Hint = def.hintByOp[o.Op]
 	// For a line with alternatives, Available describes only one of the SKUs.
 	noneLeft := r.Requested == 1 || (r.Available == 0 && len(r.AnyOf) == 0)
-	advice := def.adviceFor(o.Op, noneLeft)
+	situationAdvice := adviceForSituation(r, o)
+	advice := cmp.Or(situationAdvice, def.adviceFor(o.Op, noneLeft))
 	p.Detail = expandTemplate(def.detailTemplateByOp[o.Op], r, o.IDSalt, p)
 	if p.Detail == "" {
 		p.Detail = cmp.Or(expandTemplate(def.detailTemplate, r, o.IDSalt, p), def.fallbackDetail, def.What) + " " + advice
+	} else if situationAdvice != "" {
+		p.Detail += " " + situationAdvice
 	}
 	if r.Code == allocator.CodePreconditionFailed && o.CreateOnly {
 		p.Detail = cmp.Or(expandTemplate(skuExistsDetail, r, o.IDSalt, p), p.Detail)

@@ -140,7 +140,7 @@ var rejectionDefinitions = []definition{
 		resultCode:     allocator.CodeReservationNotConfirmed,
 		detailTemplate: "Reservation {reservation} is {status}, and only a confirmed reservation can be shipped or returned.",
 		detailTemplateByOp: map[string]string{
-			"exchange":        "Reservation {reservation} is {status}, and only a confirmed reservation can be exchanged. To modify an open reservation, use /change.",
+			"exchange":        "Reservation {reservation} is {status}, and only a confirmed reservation can be exchanged.",
 			"cancel_shipment": "Reservation {reservation} is {status}, so it has no shipment to cancel.",
 		},
 		Explanation: api.Explanation{
@@ -175,16 +175,16 @@ var rejectionDefinitions = []definition{
 		fieldPointer:   "/lines",
 		detailTemplate: "The request lists {requested} of SKU {sku}, but the reservation has only {available}.",
 		detailTemplateByOp: map[string]string{
-			"exchange":        "instead_of lists {requested} of SKU {sku}, but the reservation has only {available} unshipped. Use the SKUs listed in the reservation's lines, and retry with a new Idempotency-Key.",
-			"ship":            "The request lists {requested} of SKU {sku}, but only {available} can still be shipped. Read the reservation, and correct the lines.",
-			"return":          "The request lists {requested} of SKU {sku}, but only {available} can be returned. If you have not reported their shipment yet, report it first and then retry.",
-			"cancel_shipment": "The request lists {requested} of SKU {sku}, but only {available} have shipped and not been returned. Read the reservation, and correct the lines.",
+			"exchange":        "instead_of lists {requested} of SKU {sku}, but the reservation has only {available} unshipped.",
+			"ship":            "The request lists {requested} of SKU {sku}, but only {available} can still be shipped.",
+			"return":          "The request lists {requested} of SKU {sku}, but only {available} can be returned.",
+			"cancel_shipment": "The request lists {requested} of SKU {sku}, but only {available} have shipped and not been returned.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Lines exceed the reservation",
 			What:   "A line in the request has more units than the reservation, or names a SKU that is not in the reservation. A return of shipped units also gets this error if their shipment has not been reported yet.",
-			Do:     "Read the reservation and correct the lines. If you are returning shipped units, report their shipment first, and then retry the return.",
+			Do:     "Read the reservation and correct the lines. If you are returning shipped units, report their shipment first, and then retry the return with a new Idempotency-Key.",
 		},
 	},
 	{
