@@ -202,6 +202,7 @@ func (s *Stock) Document() api.SKU {
 		Sums:      s.TotalLevels(),
 		Policy:    policy.Document(&a.Policy),
 		Tracked:   TrackedField(&a.Policy),
+		Waiting:   s.WaitlistEntries(),
 		Buckets:   []api.Bucket{},
 		CreatedAt: api.Time(a.Created),
 		UpdatedAt: api.Time(a.Updated),
@@ -219,7 +220,6 @@ func (s *Stock) Document() api.SKU {
 		})
 	}
 	for i := range s.Cut {
-		v.Waiting += int64(s.Cut[i].WaitlistEntries)
 		if b := &s.Cut[i]; b.HasBucket {
 			v.Buckets = append(v.Buckets, api.Bucket{
 				Shard:     int(b.Shard),
@@ -230,6 +230,14 @@ func (s *Stock) Document() api.SKU {
 		}
 	}
 	return v
+}
+
+// WaitlistEntries returns the number of entries on the SKU's waitlist.
+func (s *Stock) WaitlistEntries() (entries int64) {
+	for i := range s.Cut {
+		entries += int64(s.Cut[i].WaitlistEntries)
+	}
+	return entries
 }
 
 // Reconciliation returns the stock reconciliation, which shows whether every unit of the SKU is accounted for.

@@ -143,11 +143,16 @@ type BulkResult struct {
 	// UntimedCounts is the number of SKUs whose stock may change twice, because the movement may have come before a count
 	// that had only a book inventory. It is 0 in a retry.
 	UntimedCounts int `json:"untimed_counts,omitzero"`
+	// WaitlistEntries is the number of waitlist entries that the SKUs of a restock had before it. They are served first.
+	// It is 0 in a retry.
+	WaitlistEntries int64 `json:"waitlist_entries,omitzero"`
 	// Warning says that the change or the undo admits waiting buyers, as in [OpeningCheck], or that an effect could not
 	// be checked. It is set only in a dry run.
 	Warning string `json:"warning,omitempty"`
 	// Divergence is [OpeningCheck.Divergence] for the change or the undo. It is set only in a dry run.
 	Divergence string `json:"divergence,omitempty"`
+	// OldWaitlist is [OpeningCheck.OldWaitlist] for the change or the undo. It is set only in a dry run.
+	OldWaitlist string `json:"old_waitlist,omitempty"`
 	// PendingShards lists the shards that did not acknowledge a policy change, pause or resume in time. The
 	// change is durable and reaches them when they are reachable again. It is set only in the response to such a
 	// change.
@@ -209,4 +214,7 @@ type OpeningCheck struct {
 	// Divergence warns that the change leaves the SKUs of a limit group with different limits, starts or draw lengths, or
 	// that this could not be checked. It is independent of the other fields.
 	Divergence string `json:"divergence,omitempty"`
+	// OldWaitlist warns that the change schedules a new start for SKUs whose waitlists are then served ahead of all other
+	// buyers. It is independent of the other fields.
+	OldWaitlist string `json:"old_waitlist,omitempty"`
 }

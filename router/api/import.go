@@ -78,6 +78,10 @@ type ImportResult struct {
 	RecentCountAt Time `json:"recent_count_at,omitzero"`
 	// Divergence is [OpeningCheck.Divergence] for the row's limit group. Only the first changed row of a group has it.
 	Divergence string `json:"divergence,omitempty"`
+	// WaitlistEntries is the length of the SKU's waitlist, if the row adds units. These entries are served first.
+	WaitlistEntries int64 `json:"waitlist_entries,omitzero"`
+	// OldWaitlistEntries is the length of the SKU's waitlist, if the row schedules a new start.
+	OldWaitlistEntries int64 `json:"old_waitlist_entries,omitzero"`
 }
 
 // ImportWarning describes something in a stock file that you should check. It does not cause a row to be rejected.
@@ -130,6 +134,10 @@ const (
 	ImportWarningShortfall = "shortfall"
 	// ImportWarningLimitGroupDiverges means that the SKUs of a limit group get different limits, starts or draw lengths.
 	ImportWarningLimitGroupDiverges = "limit-group-diverges"
+	// ImportWarningOldWaitlist means that the import schedules a new start for SKUs that have a waitlist.
+	ImportWarningOldWaitlist = "old-waitlist"
+	// ImportWarningWaitlistServedFirst means that the import adds units to SKUs that have a waitlist.
+	ImportWarningWaitlistServedFirst = "waitlist-served-first"
 	// ImportWarningSimilarLimitGroup means that the name of a row's limit group differs from another one only in case.
 	ImportWarningSimilarLimitGroup = "similar-limit-group"
 	// ImportWarningRecentCount means that a restock has no time, although its SKU was counted in the last 24 hours.

@@ -8,7 +8,8 @@ import (
 )
 
 // CheckCounts adds to a result the SKUs whose last count includes the movement of an action, or may include it if the
-// action has no time. After a failed read, the result has the SKUs that were found so far.
+// action has no time. For a restock, it also adds the waitlist entries, which need the same read. After a failed read, the
+// result has the SKUs that were found so far.
 func CheckCounts(ctx context.Context, r *router.Router, action Action, skus []string, result *api.BulkResult) error {
 	if action.Delta == 0 && action.SoldBefore == 0 {
 		return nil
@@ -20,6 +21,8 @@ func CheckCounts(ctx context.Context, r *router.Router, action Action, skus []st
 		counts, now := stock.Anchor.Counts, api.TimeOf(stock.AsOf)
 		if router.IsIncludedInCount(action.HappenedAt, counts) {
 			result.IncludedInCount++
+		} else if action.Delta > 0 {
+			result.WaitlistEntries += stock.WaitlistEntries()
 		}
 		if router.MayBeInUntimedCount(action.HappenedAt, counts, now) {
 			result.UntimedCounts++

@@ -85,6 +85,7 @@ func checkForecasts(ctx context.Context, r *router.Router, skus []string, change
 	}
 	check := all.report.Document()
 	check.Divergence = all.describeDivergences(ctx, r)
+	check.OldWaitlist = all.waitlists.Warning()
 	return check, nil
 }
 
@@ -92,6 +93,7 @@ func checkForecasts(ctx context.Context, r *router.Router, skus []string, change
 type openings struct {
 	report         opening.Report
 	groups         opening.GroupCheck
+	waitlists      opening.OldWaitlists
 	resumedBundles []*forecast // The current state of the bundles whose components are not checked yet.
 }
 
@@ -101,7 +103,11 @@ func (o *openings) add(before, after *forecast) {
 	if after.deleted {
 		return
 	}
-	cause := opening.Check(before.sale(), after.sale(), api.TimeOf(after.stock.AsOf))
+	now := api.TimeOf(after.stock.AsOf)
+	if opening.SchedulesNewStart(before.sale(), after.sale(), now) {
+		o.waitlists.Add(after.sku(), after.stock.WaitlistEntries())
+	}
+	cause := opening.Check(before.sale(), after.sale(), now)
 	o.report.Add(cause, after.sku(), after.reservableUnits())
 	if cause == opening.None && before.stock.Anchor.Policy.IsBundle && !before.isOpen() && after.isOpen() {
 		o.resumedBundles = append(o.resumedBundles, before)

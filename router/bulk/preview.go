@@ -156,6 +156,7 @@ func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i
 	short.report(ctx, p.router, p.progress)
 	err = router.Retry(ctx, func() error { return p.openings.finishRound(ctx, p.router) })
 	p.progress.Result.Warning = p.openings.report.Document().Warning
+	p.progress.Result.OldWaitlist = p.openings.waitlists.Warning()
 	p.remaining -= len(skus)
 	if p.remaining == 0 { // A limit group can span several rounds.
 		p.progress.Result.Divergence = p.openings.describeDivergences(ctx, p.router)

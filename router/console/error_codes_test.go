@@ -25,7 +25,8 @@ var otherCodes = []string{
 	api.ImportWarningPossibleDeduction, api.ImportWarningPossiblyNotForSale, api.ImportWarningPossiblyNotStock,
 	api.ImportWarningPossiblyUntracked, api.ImportWarningStillTracked, api.ImportWarningAdmitsWaitingBuyers,
 	api.ImportWarningShortfall, api.ImportWarningRecentCount, api.ImportWarningIncludedInCount,
-	api.ImportWarningLimitGroupDiverges, api.ImportWarningShippedIgnored,
+	api.ImportWarningLimitGroupDiverges, api.ImportWarningShippedIgnored, api.ImportWarningOldWaitlist,
+	api.ImportWarningWaitlistServedFirst,
 }
 
 func TestScriptsUseOnlyExistingCodes(t *testing.T) {

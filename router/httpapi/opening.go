@@ -43,4 +43,5 @@ func (c *call) addOpeningWarnings(result *api.BulkResult, action bulk.Action, sk
 	}
 	result.Warning = check.Warning
 	result.Divergence = check.Divergence
+	result.OldWaitlist = check.OldWaitlist
 }

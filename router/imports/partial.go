@@ -70,12 +70,14 @@ func (s *step) addAppliedPart(rejected *api.ImportResult) {
 	case s.applied.Counted:
 		markPartlyApplied(rejected, &api.ImportResult{
 			Before: s.Before, After: s.After, Shortfall: s.Shortfall, CountDifference: s.CountDifference,
-			Shipment: s.Shipment, RecountShipment: s.RecountShipment,
+			Shipment: s.Shipment, RecountShipment: s.RecountShipment, WaitlistEntries: s.WaitlistEntries,
 		})
 	case s.shipment == nil && s.shippedUnits() > 0:
 		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: max(0, s.Before-s.shippedUnits())})
 	case s.applied.PutAt != 0:
-		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.Before, Rules: s.Rules, Opening: s.Opening})
+		markPartlyApplied(rejected, &api.ImportResult{
+			Before: s.Before, After: s.Before, Rules: s.Rules, Opening: s.Opening, OldWaitlistEntries: s.OldWaitlistEntries,
+		})
 	}
 }
 
@@ -86,6 +88,8 @@ func markPartlyApplied(rejected, applied *api.ImportResult) {
 	rejected.After = applied.After
 	rejected.Rules = applied.Rules
 	rejected.Opening = applied.Opening
+	rejected.WaitlistEntries = applied.WaitlistEntries
+	rejected.OldWaitlistEntries = applied.OldWaitlistEntries
 	rejected.Shortfall = applied.Shortfall
 	rejected.Shipment = applied.Shipment
 	rejected.RecountShipment = applied.RecountShipment
@@ -110,6 +114,8 @@ func WithEarlierAttempt(result, earlier api.ImportResult) api.ImportResult {
 		result.Before = earlier.Before
 		result.Rules = cmp.Or(result.Rules, earlier.Rules)
 		result.Opening = cmp.Or(result.Opening, earlier.Opening)
+		result.WaitlistEntries = cmp.Or(result.WaitlistEntries, earlier.WaitlistEntries)
+		result.OldWaitlistEntries = cmp.Or(result.OldWaitlistEntries, earlier.OldWaitlistEntries)
 		result.Shipment = cmp.Or(result.Shipment, earlier.Shipment)
 		if earlier.Shipment != nil || earlier.RecountShipment != nil { // This attempt has found the shipment already reported.
 			result.RecountShipment = earlier.RecountShipment

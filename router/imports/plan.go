@@ -134,16 +134,17 @@ type step struct {
 
 // currentSKU is the state of an existing SKU before the import.
 type currentSKU struct {
-	sku          allocator.SKU
-	policy       api.PatchSKURequest
-	version      uint64
-	incarnation  allocator.Millis
-	counts       allocator.CountState
-	paused       bool
-	pausedSince  api.Time
-	levels       api.Sums
-	hasShipments bool     // A shipment of the SKU has been reported.
-	asOf         api.Time // The log time of the read.
+	sku             allocator.SKU
+	policy          api.PatchSKURequest
+	version         uint64
+	incarnation     allocator.Millis
+	counts          allocator.CountState
+	paused          bool
+	pausedSince     api.Time
+	levels          api.Sums
+	waitlistEntries int64
+	hasShipments    bool     // A shipment of the SKU has been reported.
+	asOf            api.Time // The log time of the read.
 }
 
 // Prepare reads the SKUs of the file and plans a step for each row. It changes nothing.
@@ -288,16 +289,17 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 		}
 		p := &s.Anchor.Policy
 		existing[string(s.Anchor.SKU)] = &currentSKU{
-			sku:          s.Anchor.SKU,
-			policy:       router.SettingsAsPatch(s.Anchor),
-			version:      p.PublicVersion(),
-			incarnation:  p.Incarnation,
-			counts:       s.Anchor.Counts,
-			paused:       p.Paused,
-			pausedSince:  im.Router.PausedSince(s.Anchor),
-			levels:       s.TotalLevels(),
-			hasShipments: s.HasShipments(),
-			asOf:         api.TimeOf(s.AsOf),
+			sku:             s.Anchor.SKU,
+			policy:          router.SettingsAsPatch(s.Anchor),
+			version:         p.PublicVersion(),
+			incarnation:     p.Incarnation,
+			counts:          s.Anchor.Counts,
+			paused:          p.Paused,
+			pausedSince:     im.Router.PausedSince(s.Anchor),
+			levels:          s.TotalLevels(),
+			waitlistEntries: s.WaitlistEntries(),
+			hasShipments:    s.HasShipments(),
+			asOf:            api.TimeOf(s.AsOf),
 		}
 	})
 	return existing, cmp.Or(err, memoryErr)

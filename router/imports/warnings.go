@@ -32,6 +32,7 @@ func (im *Import) addWarnings(ctx context.Context) {
 		}
 		s.Warning = im.firstWarning(row, &s.ImportResult)
 		s.Opening = im.checkOpening(s)
+		s.checkWaitlist()
 	}
 	im.checkLimitGroups(ctx)
 }

@@ -2,7 +2,8 @@
 // fastest of those buyers would get the units. Every preview of a policy change, a resume, an import or an undo uses this
 // check. The check only warns, because such a change can be intended.
 //
-// The same previews use GroupCheck, which warns if the SKUs of a limit group would differ in their limit, start or draw.
+// The same previews use GroupCheck, which warns if the SKUs of a limit group would differ in their limit, start or draw,
+// and OldWaitlists, which warns if a waitlist would be served ahead of a new sale.
 package opening
 
 import "stockade/router/api"

@@ -10,6 +10,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/wording"
 	"stockade/router/api"
+	"stockade/router/opening"
 )
 
 // ShowBulkResult prints how many SKUs a bulk change modified, and why others were rejected.
@@ -23,6 +24,7 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 		fmt.Fprintf(w, "%d of %s changed, %d already up to date, %d rejected\n", r.Changed, wording.Count(r.Total, "SKU"), r.Same, r.Refused)
 	}
 	ShowEffectOfCounts(w, r)
+	ShowWaitlistEntries(w, r)
 	ShowShortfall(w, r, "This change left")
 	ShowBulkProblems(w, r)
 	if req.Paused != nil && *req.Paused {
@@ -99,5 +101,12 @@ func ShowEffectOfCounts(w io.Writer, r *api.BulkResult) {
 	if r.UntimedCounts > 0 {
 		fmt.Fprintf(w, "Warning: The last count of %s had no time. If the movement came before that count, the stock changes twice, so count again.\n",
 			wording.Count(r.UntimedCounts, "SKU"))
+	}
+}
+
+// ShowWaitlistEntries prints how many waitlist entries get the units of a restock first, if there are any.
+func ShowWaitlistEntries(w io.Writer, r *api.BulkResult) {
+	if r.WaitlistEntries > 0 {
+		fmt.Fprintln(w, opening.DescribeServedFirst(r.WaitlistEntries))
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,20 +17,22 @@ import (
 // empty if there is none.
 type ChangeWarning string
 
-// NewOpeningWarning joins the two warnings of a check or a dry run, each of which may be empty.
-func NewOpeningWarning(admission, divergence string) ChangeWarning {
-	return ChangeWarning(strings.TrimSpace(admission + " " + divergence))
+// NewOpeningWarning joins the warnings of a check or a dry run, each of which may be empty.
+func NewOpeningWarning(warnings ...string) ChangeWarning {
+	isEmpty := func(warning string) bool { return warning == "" }
+	return ChangeWarning(strings.Join(slices.DeleteFunc(warnings, isEmpty), " "))
 }
 
 // CheckOpening sends a check or a dry run, and returns its warning. Call it before the change. A failed check never
 // prevents the change, so that scripts keep working.
 func CheckOpening(cmd *cobra.Command, request admin.Request) ChangeWarning {
 	check, err := FetchJSON[struct {
-		Warning    string `json:"warning"`
-		Divergence string `json:"divergence"`
+		Warning     string `json:"warning"`
+		Divergence  string `json:"divergence"`
+		OldWaitlist string `json:"old_waitlist"`
 	}](cmd, request)
 	if err == nil {
-		return NewOpeningWarning(check.Warning, check.Divergence)
+		return NewOpeningWarning(check.Warning, check.Divergence, check.OldWaitlist)
 	}
 	problem, responded := errors.AsType[*admin.Problem](err)
 	if responded && problem.Status/100 == 4 && problem.Status != http.StatusTooManyRequests {

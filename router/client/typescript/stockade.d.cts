@@ -322,6 +322,10 @@ export interface BulkResult {
    * only in a dry run.
    */
   divergence?: string
+  /** Says that a waitlist is served ahead of a new start. Present only in a dry run. */
+  old_waitlist?: string
+  /** The number of waitlist entries that a restock serves first. Absent in a retry. */
+  waitlist_entries?: number
   /**
    * The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
    * them when they are reachable again. Present only in the response to such a change.

@@ -19,6 +19,7 @@ import {askWhatShipped} from './shipment-dialog.js';
 import {confirmShortfall, describeShortfall} from './shortfall.js';
 import {withSKUChoice} from './sku-choice.js';
 import {confirmUndo} from './undo.js';
+import {describeServedFirst} from './waitlist.js';
 import {ALLOW_SHORTFALL, throwFailedStop, withSalesWarning} from './wording.js';
 
 export const single = (/** @type {{sku: string}} */ sku) => ({name: sku.sku, select: {skus: [sku.sku]}, one: sku});
@@ -64,7 +65,7 @@ export function tell(/** @type {object} */ r, /** @type {string | Function} */ d
   const said = [
     r.changed && sentence(what(r.changed), r.changed), r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} ${rejection}.`, ...reasons,
     retryUndo && `A temporary error stopped the undo for ${what(r.retryable)}.`,
-    describeShortfall(r), describeUntimedCounts(r), r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
+    r.changed && describeServedFirst(r), describeShortfall(r), describeUntimedCounts(r), r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
   ];
   const message = said.filter(Boolean).join(' ');
   const undoChange = r.id && r.changed ? () => undo(r.id, said[0]) : null;
@@ -133,12 +134,24 @@ function restock(whole) {
   let confirmedLoss; // A retry is not checked again, because the first attempt may have removed the units.
   const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one) && usesFormat6()}), ` ${ALLOW_SHORTFALL}`,
     el('small.note', {}, 'The sale then stops, and the excess is recorded as a shortfall. Incoming stock covers the shortfall first.'));
-  const oninput = (event) => { allowShortfall.hidden = !(Number(event.target.value) < 0); };
+  const waitlist = el('p.notice', {hidden: true});
+  const showWaitlist = (sentence) => {
+    text(waitlist, sentence);
+    waitlist.hidden = !sentence || !allowShortfall.hidden;
+  };
+  const oninput = (event) => {
+    allowShortfall.hidden = !(Number(event.target.value) < 0);
+    showWaitlist(waitlist.textContent);
+  };
   const time = movementTimeQuestion(RESTOCK_TIME);
   let sentSelection; // Nor are the counts of a retry checked again, because the first attempt may have changed the results of a filter.
   const checkCounts = () => time.checkCounts({...target.select, delta: 1});
   // The question appears early if it can. The check before the change reports any error.
-  const checkEarly = () => (target.select.skus?.length === 0 ? time.showCounts(undefined) : checkCounts().catch(() => {}));
+  const checkEarly = async () => {
+    const selection = JSON.stringify(target.select);
+    const dryRun = await (target.select.skus?.length === 0 ? time.showCounts(undefined) : checkCounts().catch(() => {}));
+    if (selection === JSON.stringify(target.select)) showWaitlist(describeServedFirst(dryRun ?? {}));
+  };
   target.choice?.addEventListener('change', checkEarly);
   checkEarly();
   ask({
@@ -146,6 +159,7 @@ function restock(whole) {
       target.choice,
       field(target.one ? 'Units to add' : 'Units to add to each SKU', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true, oninput}, 'Enter a negative number to remove stock, for example -3 for three damaged units.'),
       allowShortfall,
+      waitlist,
       time.element,
       field('Reference (optional)', {name: 'reference', maxLength: 255}, 'For example, a purchase order number or the reason for an adjustment.'),
     ],

@@ -135,7 +135,8 @@ export function importer(/** @type {() => void} */ done) {
     const result = outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']);
     const shortfall = shortfallOf(s);
     const included = s.warnings?.find((warning) => warning.code === 'included-in-count');
-    say([`${result}.`, included?.detail, shortfall?.detail].filter(Boolean).join(' '), s.partly_applied > 0 || Boolean(shortfall), s.id ? () => undoImport(s.id, description) : null);
+    const waitlist = s.warnings?.find((warning) => warning.code === 'waitlist-served-first');
+    say([`${result}.`, included?.detail, waitlist?.detail, shortfall?.detail].filter(Boolean).join(' '), s.partly_applied > 0 || Boolean(shortfall), s.id ? () => undoImport(s.id, description) : null);
     done();
     if (turn !== latest) return; // the page already shows the preview of something else
     read.keep();

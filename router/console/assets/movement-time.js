@@ -90,12 +90,14 @@ export function movementTimeQuestion({label, hint, question, afterMeans = 'The s
     return {happened_at: new Date(at).toISOString()};
   }
 
-  // checkCounts finds the recent counts of a bulk change that has no time. It throws if they cannot be read.
+  // checkCounts finds the recent counts of a bulk change that has no time, and returns its dry run. It throws if the
+  // counts cannot be read.
   async function checkCounts(/** @type {object} */ change) {
     const thisCheck = ++latestCheck;
     const dryRun = await json('POST', 'v1/bulk?dry_run=true', {body: change, headers: {'Idempotency-Key': newKey()}});
     if (dryRun.warning && !dryRun.recent_counts) throw new Error(`${dryRun.warning} Try again, or fill in “${label}”.`);
     if (thisCheck === latestCheck) showCounts(dryRun.recent_counts);
+    return dryRun;
   }
 
   return {

@@ -1,11 +1,12 @@
-// The question before a change that admits buyers who are waiting for a sale or for their turn, or that makes the SKUs
-// of a limit group differ. The server decides which changes do, and the console adds the reopening of an ended sale.
+// The question before a change that admits buyers who are waiting for a sale or for their turn, that makes the SKUs
+// of a limit group differ, or that schedules a start behind an old waitlist. The server decides which changes do, and the
+// console adds the reopening of an ended sale.
 // If the user cancels, the functions here throw an AbortError, which leaves an underlying form open.
 import {reopeningWarning} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
 import {ask, el, field, joinWithAnd, json, newKey, units, when} from './ui.js';
 
-/** @typedef {{warning?: string, interrupted_draws?: string[], divergence?: string}} OpeningCheck */
+/** @typedef {{warning?: string, interrupted_draws?: string[], divergence?: string, old_waitlist?: string}} OpeningCheck */
 
 // Waiting pages need some time to ask for their new turns.
 const DEFAULT_MINUTES_UNTIL_NEW_DRAW = 2;
@@ -44,23 +45,24 @@ export function awaitChoice(open) {
 
 export const openingNotice = (/** @type {string} */ warning) => el('p.notice.warning', {}, warning);
 
-// confirmWarnings asks whether to continue, if there are any warnings.
-async function confirmWarnings(/** @type {OpeningCheck} */ {warning, divergence}) {
-  if (!warning && !divergence) return;
-  await awaitChoice((resolve) => ask({
-    title: warning ? 'Admit waiting buyers?' : 'Let the SKUs of a limit group differ?',
-    fields: [warning, divergence].filter(Boolean).map(openingNotice),
-    send: warning ? 'Admit buyers' : 'Change anyway',
-    danger: Boolean(warning),
-    done: () => resolve(''),
-  }));
+// questionFor returns the title and the button for the most serious warning of a check.
+function questionFor(/** @type {OpeningCheck} */ {warning, divergence}) {
+  if (warning) return {title: 'Admit waiting buyers?', send: 'Admit buyers', danger: true};
+  if (divergence) return {title: 'Let the SKUs of a limit group differ?', send: 'Change anyway'};
+  return {title: 'Serve the old waitlist first?', send: 'Schedule anyway'};
 }
 
-// checkNewDraw returns the warning for a new draw of only some SKUs of a limit group, if there is one.
-async function checkNewDraw(/** @type {string[]} */ skus) {
+// confirmWarnings asks whether to continue, if there are any warnings.
+async function confirmWarnings(/** @type {OpeningCheck} */ check) {
+  const warnings = [check.warning, check.divergence, check.old_waitlist].filter(Boolean);
+  if (warnings.length === 0) return;
+  await awaitChoice((resolve) => ask({...questionFor(check), fields: warnings.map(openingNotice), done: () => resolve('')}));
+}
+
+// checkNewDraw returns the server's check of a new draw.
+function checkNewDraw(/** @type {string[]} */ skus) {
   const start = new Date(serverNow() + 60_000 * DEFAULT_MINUTES_UNTIL_NEW_DRAW).toISOString();
-  const check = await readCheck(json('POST', 'v1/bulk/check', {body: {skus, rules: {sale_starts_at: start}}}));
-  return check.divergence;
+  return readCheck(json('POST', 'v1/bulk/check', {body: {skus, rules: {sale_starts_at: start}}}));
 }
 
 // scheduleNewDraw gives SKUs one new start, and returns it. It throws unless the start is in effect for all of them.
@@ -78,13 +80,14 @@ async function scheduleNewDraw(/** @type {string[]} */ skus, /** @type {number} 
 
 // offerNewDraw asks how to resume, and schedules a new draw if the user wants one.
 async function offerNewDraw(/** @type {OpeningCheck} */ {warning, interrupted_draws: skus}) {
-  const divergence = await checkNewDraw(skus);
+  const {divergence, old_waitlist: oldWaitlist} = await checkNewDraw(skus);
   const delay = {name: 'minutes', type: 'number', required: true, min: 1, max: MAX_MINUTES_UNTIL_NEW_DRAW, value: DEFAULT_MINUTES_UNTIL_NEW_DRAW};
   return awaitChoice((resolve) => ask({
     title: 'Resume with a new draw?',
     fields: [
       openingNotice(warning),
       divergence ? openingNotice(divergence.replace('This change', 'A new draw')) : null,
+      oldWaitlist ? openingNotice(oldWaitlist) : null,
       skus.length > 1 && skus.length <= MAX_NAMED_SKUS ? el('p.note', {}, `The new draw applies to ${joinWithAnd(skus.toSorted(collator.compare))}.`) : null,
       field('Minutes until the new draw starts', delay, 'Every buyer gets a new turn. Existing reservations are kept.'),
     ],
@@ -120,5 +123,5 @@ export const confirmResumingAllSales = () => confirmCheck(json('GET', 'v1/cluste
 // confirmImport must precede an import. It gets the summary of the dry run.
 export function confirmImport(/** @type {{warnings?: {code: string, detail: string}[]}} */ {warnings = []}) {
   const detailOf = (/** @type {string} */ wanted) => warnings.find(({code}) => code === wanted)?.detail;
-  return confirmWarnings({warning: detailOf('admits-waiting-buyers'), divergence: detailOf('limit-group-diverges')});
+  return confirmWarnings({warning: detailOf('admits-waiting-buyers'), divergence: detailOf('limit-group-diverges'), old_waitlist: detailOf('old-waitlist')});
 }

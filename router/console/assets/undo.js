@@ -19,6 +19,7 @@ export async function confirmUndo(id, description, apply) {
       el('p', {}, describeEffect(preview)),
       ...saleNotices(preview),
       preview.divergence ? openingNotice(preview.divergence) : null,
+      preview.old_waitlist ? openingNotice(preview.old_waitlist) : null,
       shortfallNotice(preview),
       preorderNotice(preview),
       rejectionNotice(preview),

@@ -201,9 +201,10 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 		}
 		cli.ShowBuyerLimitWarning(w, body)
 		cli.ShowEffectOfCounts(w, r)
+		cli.ShowWaitlistEntries(w, r)
 		cli.ShowShortfall(w, r, "This change would leave")
 		showShipments(w, r.Shipments)
-		cli.NewOpeningWarning(r.Warning, r.Divergence).Show(w)
+		cli.NewOpeningWarning(r.Warning, r.Divergence, r.OldWaitlist).Show(w)
 	}
 	countsWarning := recentCountsWarning(selected.RecentCounts, adviceBeforeMovement)
 	if dryRun {

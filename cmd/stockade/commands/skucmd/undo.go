@@ -139,7 +139,7 @@ func showUndoPreview(w io.Writer, r *api.BulkResult) {
 	}
 	cli.ShowShortfall(w, r, "It would leave")
 	cli.ShowBulkProblems(w, r)
-	cli.NewOpeningWarning(r.Warning, r.Divergence).Show(w)
+	cli.NewOpeningWarning(r.Warning, r.Divergence, r.OldWaitlist).Show(w)
 	if r.GoesOnSale == nil || r.GoesOnSale.SKUs == 0 {
 		if r.Warning == "" {
 			fmt.Fprintln(w, "Nothing would go on sale.")

@@ -366,6 +366,10 @@ class BulkResult(TypedDict):
     """Says that the change or the undo makes the SKUs of a limit group differ, as `POST /v1/bulk/check` does. Present
     only in a dry run.
     """
+    old_waitlist: NotRequired[str]
+    """Says that a waitlist is served ahead of a new start. Present only in a dry run."""
+    waitlist_entries: NotRequired[int]
+    """The number of waitlist entries that a restock serves first. Absent in a retry."""
     pending_shards: NotRequired[list[int]]
     """The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
     them when they are reachable again. Present only in the response to such a change.
