@@ -232,6 +232,15 @@ func (s *Stock) Document() api.SKU {
 	return v
 }
 
+// SoldUnits returns the units that were sold since the SKU was created, whether they have shipped or not. It excludes
+// the units that were returned to stock.
+func (s *Stock) SoldUnits() (units int64) {
+	for i := range s.Cut {
+		units += int64(s.Cut[i].Committed + s.Cut[i].Shipped)
+	}
+	return units
+}
+
 // WaitlistEntries returns the number of entries on the SKU's waitlist.
 func (s *Stock) WaitlistEntries() (entries int64) {
 	for i := range s.Cut {

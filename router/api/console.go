@@ -23,6 +23,9 @@ type Moment struct {
 	// IsGroupUnlisted reports whether the stream would show a limit group, but cannot list its SKUs. The group is too
 	// large, or the cluster is being upgraded.
 	IsGroupUnlisted bool `json:"group_unlisted,omitzero"`
+	// SoldInTotal is the number of units of the selected SKU or group that were ever sold, including the shipped units.
+	// It excludes the units that were returned to stock.
+	SoldInTotal int64 `json:"sold_in_total"`
 	// State describes the state of the selected SKU's sale, for display.
 	State string `json:"state"`
 	// GoneAt is the estimated sell-out time at the current rate. It is zero if there is no estimate.

@@ -218,6 +218,7 @@ func readSelectedSKU(ctx context.Context, r Router, m *api.Moment) error {
 	}
 	sku := stock.Document()
 	m.SKU = &sku
+	m.SoldInTotal = stock.SoldUnits()
 	m.Flows = addFlows(m.Flows, &stock)
 	for _, n := range stock.WaitQueueLengths {
 		m.Waiting += n

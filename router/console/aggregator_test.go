@@ -225,7 +225,7 @@ func TestDescribeSaleState(t *testing.T) {
 		seconds []api.Second
 	}{
 		"Paused":                                {api.SKU{Paused: true}, nil},
-		"Sale starts in about 5 min":            {api.SKU{Policy: api.Policy{SaleStartsAt: at(5 * time.Minute)}}, nil},
+		"Sale starts in 5 min":                  {api.SKU{Policy: api.Policy{SaleStartsAt: at(5 * time.Minute)}}, nil},
 		"Sale ended":                            {api.SKU{Policy: api.Policy{SaleEndsAt: at(0)}}, nil},
 		"Out of stock":                          {api.SKU{}, nil},
 		"On sale":                               {api.SKU{Sums: api.Sums{OnHand: 100, Available: 75}}, idle},
@@ -335,8 +335,10 @@ func TestSaleStateOfDraw(t *testing.T) {
 		want        string
 		hasForecast bool
 	}{
-		{-5 * time.Minute, 75, "Draw starts in about 5 min", false},
-		{0, 75, "Draw ends in about 10 min", false},
+		{-5 * time.Minute, 75, "Draw starts in 5 min", false},
+		{-90 * time.Second, 75, "Draw starts in 1 min 30 s", false},
+		{-25 * time.Hour, 75, "Draw starts in 1 day 1 h", false},
+		{0, 75, "Draw ends in 10 min", false},
 		{time.Minute, 0, "Sold out", false},
 		{10 * time.Minute, 75, "Sells out in about 15 s", true},
 	} {

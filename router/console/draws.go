@@ -34,7 +34,7 @@ const (
 // drawStockReuse is how long viewers share the stock, the pause and the schedule of the SKUs that the search has found.
 const drawStockReuse = time.Second
 
-// DrawList lists the SKUs whose draw is scheduled, running or recent, in the order of their sizes.
+// DrawList lists the SKUs whose draw is scheduled, running or recent.
 type DrawList struct {
 	Data      []api.SKUSummary `json:"data"`
 	Truncated bool             `json:"truncated"`
@@ -88,7 +88,6 @@ func (cache *drawCache) read(ctx context.Context, r *router.Router) (DrawList, e
 		if err != nil {
 			return DrawList{}, err
 		}
-		sortBySize(rows, func(row allocator.SKUSummary) string { return string(row.SKU) })
 		cache.rows = rows
 		cache.isTruncated = isTruncated
 		cache.unlistedGroups = unlistedGroups

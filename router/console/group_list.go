@@ -7,7 +7,7 @@ import (
 	"stockade/router/api"
 )
 
-// GroupList lists the SKUs of a limit group, in the order of their sizes.
+// GroupList lists the SKUs of a limit group.
 type GroupList struct {
 	Data []api.SKUSummary `json:"data"`
 	// Size is the number of SKUs that were found in the group, including those that the filter has removed.
@@ -34,6 +34,5 @@ func ListGroup(ctx context.Context, r *router.Router, name string, selection rou
 		summary.Available = new(available[members[i].SKU])
 		list.Data = append(list.Data, summary)
 	}
-	sortBySize(list.Data, func(sku api.SKUSummary) string { return sku.SKU })
 	return list, err
 }

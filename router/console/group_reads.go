@@ -30,12 +30,21 @@ type GroupRouter interface {
 type groupState struct {
 	// isListed is false if the group is too large, or if a node of an earlier release could not list it. skus then has at
 	// most one SKU.
-	isListed bool
-	skus     []api.SKU // In the order of their sizes.
-	flows    []api.Moved
+	isListed  bool
+	skus      []api.SKU // Sorted by name.
+	soldBySKU map[string]int64
+	flows     []api.Moved
 	// levelsBySecond has the results of this read and the earlier ones. Nodes sample only their busiest SKUs, so the
 	// samples alone do not add up to the group.
 	levelsBySecond map[int64][]api.BusySKU
+}
+
+// soldUnits returns the units that some SKUs of the group have sold in total.
+func (g *groupState) soldUnits(skus []api.SKU) (units int64) {
+	for i := range skus {
+		units += g.soldBySKU[skus[i].SKU]
+	}
+	return units
 }
 
 // groupReaders has a reader for each limit group that was shown recently.
@@ -100,7 +109,7 @@ func (g *groupReader) refreshNames(ctx context.Context, r GroupRouter) error {
 		return err
 	}
 	g.names = router.SKUNames(members)
-	sortBySize(g.names, func(sku allocator.SKU) string { return string(sku) })
+	slices.Sort(g.names)
 	if !isComplete {
 		g.names = g.names[:min(1, len(g.names))]
 	}
@@ -112,7 +121,7 @@ func (g *groupReader) refreshNames(ctx context.Context, r GroupRouter) error {
 func (g *groupReader) refreshStock(ctx context.Context, r GroupRouter) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	state := groupState{isListed: g.hasAllNames, flows: []api.Moved{}}
+	state := groupState{isListed: g.hasAllNames, soldBySKU: make(map[string]int64), flows: []api.Moved{}}
 	var levels []api.BusySKU
 	err := r.ForEachStock(ctx, g.names, func(stock *router.Stock) {
 		sku := stock.Document()
@@ -120,6 +129,7 @@ func (g *groupReader) refreshStock(ctx context.Context, r GroupRouter) error {
 			return
 		}
 		state.skus = append(state.skus, sku)
+		state.soldBySKU[sku.SKU] = stock.SoldUnits()
 		levels = append(levels, api.BusySKU{SKU: sku.SKU, Sums: sku.Sums})
 		if api.IsTracked(sku.Tracked) {
 			state.flows = addFlows(state.flows, stock)

@@ -30,10 +30,10 @@ func TestStateOfGroup(t *testing.T) {
 	scheduled.SaleStartsAt = now + 300_000
 	untracked := api.SKU{AsOf: now, Tracked: new(false), Sums: api.Sums{Available: 1e9}}
 	for want, skus := range map[string][]api.SKU{
-		"On sale":                    {soldOut, paused, scheduled, onSale},
-		"Sale starts in about 5 min": {soldOut, paused, scheduled},
-		"Paused":                     {soldOut, paused},
-		"Sold out":                   {untracked, soldOut, soldOut},
+		"On sale":              {soldOut, paused, scheduled, onSale},
+		"Sale starts in 5 min": {soldOut, paused, scheduled},
+		"Paused":               {soldOut, paused},
+		"Sold out":             {untracked, soldOut, soldOut},
 	} {
 		if got := describeSaleState(&api.Moment{SKU: totalOfGroup("trail", countedSKUs(skus))}); got != want {
 			t.Errorf("the state of the group is %q, want %q", got, want)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"stockade/internal/wording"
@@ -33,15 +34,15 @@ func describeSaleState(m *api.Moment) string {
 	case v.Paused:
 		return "Paused"
 	case v.SaleStartsAt > at && v.DrawSeconds > 0:
-		return "Draw starts in " + formatApproximately(v.SaleStartsAt.Time().Sub(now))
+		return "Draw starts in " + formatCountdown(v.SaleStartsAt.Time().Sub(now))
 	case v.SaleStartsAt > at:
-		return "Sale starts in " + formatApproximately(v.SaleStartsAt.Time().Sub(now))
+		return "Sale starts in " + formatCountdown(v.SaleStartsAt.Time().Sub(now))
 	case v.SaleEndsAt != 0 && v.SaleEndsAt <= at:
 		return "Sale ended"
 	case hasUnits && effect.RejectsAll():
 		return diagnose.Capitalize(effect.Phrase())
 	case hasUnits && isDrawing(v):
-		return "Draw ends in " + formatApproximately(drawEnd(v).Sub(now))
+		return "Draw ends in " + formatCountdown(drawEnd(v).Sub(now))
 	case !api.IsTracked(v.Tracked):
 		return "On sale"
 	case hasUnits:
@@ -86,6 +87,25 @@ func explainUncountedSales(m *api.Moment, err error) string {
 		return "reservation requests are failing"
 	}
 	return ""
+}
+
+// formatCountdown formats the time until a scheduled event, such as "1 min 30 s". It rounds up to a whole second.
+func formatCountdown(d time.Duration) string {
+	const secondsPerDay = 24 * 3600
+	seconds := int64(math.Ceil(d.Seconds()))
+	var parts []string
+	if days := seconds / secondsPerDay; days > 0 {
+		parts = append(parts, wording.Count(days, "day"))
+	}
+	for _, part := range []struct {
+		value int64
+		unit  string
+	}{{seconds % secondsPerDay / 3600, "h"}, {seconds % 3600 / 60, "min"}, {seconds % 60, "s"}} {
+		if part.value > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", part.value, part.unit))
+		}
+	}
+	return strings.Join(parts, " ")
 }
 
 // formatApproximately formats an estimated duration. It rounds coarsely, so that the text does not change every

@@ -15,7 +15,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-var trailSizes = []string{"shoe-7", "shoe-8", "shoe-10", "shoe-10.5"}
+var trailSizes = []string{"shoe-7", "shoe-8", "shoe-9", "shoe-9.5"}
 
 // createTrail creates SKUs with ten units each, in the limit group trail. policy has further members of the JSON object.
 func (h *harness) createTrail(skus []string, policy string) {
@@ -61,7 +61,7 @@ func TestConsoleShowsALimitGroupAsOneProduct(t *testing.T) {
 		h.createTrail(trailSizes, "")
 		h.do("POST", "/v1/reservations", `{"sku":"shoe-8","quantity":2}`).wantStatus(http.StatusCreated)
 		viewer := newProductViewer(h)
-		selection := console.ProductSelection{SKU: "shoe-10"}
+		selection := console.ProductSelection{SKU: "shoe-9"}
 		for _, selection := range []console.ProductSelection{{Group: "trail"}, selection} {
 			m := viewer.next(selection)
 			expectShownGroup(t, m, trailSizes)
@@ -99,7 +99,7 @@ func TestConsoleShowsOneSKUOfAGroupThatItCannotList(t *testing.T) {
 		}
 		selection := console.ProductSelection{SKU: "shoe-50"}
 		h.createTrail(skus[:100], "")
-		expectShownGroup(t, newProductViewer(h).next(selection), skus[:100])
+		expectShownGroup(t, newProductViewer(h).next(selection), slices.Sorted(slices.Values(skus[:100])))
 		h.createTrail(skus[100:], "")
 		if m := newProductViewer(h).next(selection); m.Group != nil || m.SKU.SKU != "shoe-50" || !m.IsGroupUnlisted {
 			t.Errorf("a group of 101 SKUs is shown as %s with %d rows, want only shoe-50 and a note", m.SKU.SKU, len(m.Group))
@@ -191,4 +191,24 @@ func TestConsoleListsALimitGroup(t *testing.T) {
 			t.Errorf("%q lists %v (truncated: %t), want %v", query, got, list.Truncated, want)
 		}
 	}
+}
+
+func TestUnitsSoldInTotalIncludeShippedUnits(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.createTrail(trailSizes, "")
+		h.do("PUT", "/v1/skus/jug", `{"on_hand":10}`).wantStatus(http.StatusCreated)
+		for sku, actions := range map[string][]string{"shoe-7": {"confirm", "ship"}, "shoe-8": {"confirm"}, "shoe-9": nil, "jug": {"confirm", "ship"}} {
+			var order api.Reservation
+			h.do("POST", "/v1/reservations", `{"sku":"`+sku+`","quantity":2}`).wantStatus(http.StatusCreated).decode(&order)
+			for _, action := range actions {
+				h.do("POST", "/v1/reservations/"+order.ID+"/"+action, "").wantStatus(http.StatusOK)
+			}
+		}
+		for sku, want := range map[string]int64{"shoe-7": 4, "jug": 2} {
+			if got := newProductViewer(h).next(console.ProductSelection{SKU: sku}).SoldInTotal; got != want {
+				t.Errorf("the product of %s has sold %d units in total, want %d", sku, got, want)
+			}
+		}
+	})
 }

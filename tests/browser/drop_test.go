@@ -89,8 +89,11 @@ func (b *browser) checkLimitScope() {
 		b.t.Fatal("the dialog can be saved without a scope for the limit, want it to require one")
 	}
 	b.waitFor(`new Set([...document.querySelectorAll('[aria-haspopup]')].map((menu) => menu.textContent)).size === 2`)
-	save("[value=together]", "3 SKUs limited to 1 per buyer, for all SKUs in the limit group mule-41-group together.")
-	b.waitForText("1 per buyer across mule-41-group")
+	b.click("dialog [value=together]")
+	b.waitFor(`document.querySelector('dialog [name=group]').validity.valueMissing`)
+	b.fill("dialog [name=group]", "mule")
+	save("[value=together]", "3 SKUs limited to 1 per buyer, for all SKUs in the limit group mule together.")
+	b.waitForText("1 per buyer across mule")
 	b.mustReserve(`{"sku":"mule-41","quantity":1,"buyer_id":"ann"}`)
 	expectCounted(1)
 
@@ -247,7 +250,7 @@ func (b *browser) checkDraw() {
 	b.screenshotViewport("light-draw-list")
 	b.visit("/#/wall/runner-41/runner-42", `/draw ends .*Draw starts/.test(document.querySelector('.tiles').textContent)`)
 	b.screenshotViewport("light-draw-wall")
-	b.visit("/#/sku/runner-41", `/Draw running.*Draw ends in about/.test(document.querySelector('.hero').textContent)`)
+	b.visit("/#/sku/runner-41", `/Draw running.*Draw ends in \d/.test(document.querySelector('.hero').textContent)`)
 	b.checkViewModes("draw")
 	b.clickButton("Edit policy")
 	b.fill("dialog [name=max_per_reservation]", "2")

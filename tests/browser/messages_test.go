@@ -36,10 +36,10 @@ func (b *browser) checkMessageWording() {
 	b.clickButton("Cancel")
 
 	b.uploadFile("bowl.csv", "sku,on_hand,max_per_buyer\nbowl,9,\nplate,1,many\n")
-	expectIn(".result", "Related settings: “Import quantities as”")
+	expectIn(".result", "These SKUs already exist. Under “Import quantities as”")
 	expectIn(".result", "Column max_per_buyer is") // A heading of the file is not translated.
 	b.setImportOption("numbers", "count")
-	expectIn(".result", "Related settings: “Counted at”, “No stock was received")
+	expectIn(".result", "Enter the time of the count, or select “No stock was received")
 
 	b.uploadFile("prices.csv", "Price (EUR),on_hand\n5,3\n")
 	expectIn(".result .critical", "(found: Price (EUR), on_hand)")

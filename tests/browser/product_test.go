@@ -7,6 +7,8 @@ import (
 	"time"
 )
 
+const trailName = "Peak One running shoe, black"
+
 // trailSKUs are the sizes of a product, in their natural order. Each has 30 units.
 var trailSKUs = strings.Fields("TR1-7 TR1-8 TR1-8.5 TR1-9 TR1-9.5 TR1-10 TR1-10.5 TR1-11 TR1-12 TR1-13")
 
@@ -50,14 +52,14 @@ func (b *browser) startTrailDraw(fromNow time.Duration) {
 
 func (b *browser) checkProductBeforeDraw() {
 	for _, sku := range trailSKUs {
-		name := "Peak One running shoe, black, US " + strings.TrimPrefix(sku, "TR1-")
+		name := trailName + ", US " + strings.TrimPrefix(sku, "TR1-")
 		body := fmt.Sprintf(`{"on_hand":30,"max_per_buyer":30,"limit_group":"trail","buyer_required":true,"metadata":{"name":%q}}`, name)
 		b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, body, nil)
 	}
 	b.startTrailDraw(time.Hour)
-	b.visit("/#/", `/^trailScheduled.*300available of 300 on handDraw starts in/.test(document.querySelector('.hero').textContent)`)
+	b.visit("/#/", `/^Peak One running shoe, blackScheduled.*300available of 300 on handDraw starts in/.test(document.querySelector('.hero').textContent)`)
 	b.waitForTexts(".sizes tbody a", trailSKUs...)
-	b.waitForTexts(".hero .product, .sizes tr:last-child small", "Peak One running shoe, black", "US 13")
+	b.waitForTexts(".hero .product, .sizes tr:last-child small", "Limit group trail", "US 13")
 	b.checkViewModes("product-before")
 }
 
@@ -65,13 +67,14 @@ func (b *browser) checkProductDuringDraw() {
 	b.startTrailDraw(-45 * time.Minute)
 	b.waitFor(`/Draw running1\d% of turns/.test(document.querySelector('.draws').textContent) && !document.querySelector('.draw-skus a')`)
 	b.screenshotPage("light-product-during")
-	b.clickButton("Pause trail")
+	b.clickButton("Pause " + trailName)
 	b.waitForTexts("dialog[open] .sku-choice li", trailSKUs...)
+	b.waitForText("A draw is running, and its turns keep passing")
 	b.checkViewModes("product-pause")
 	b.clickButton("Pause")
 	b.waitForSizes("sku.paused", 10)
 	b.waitForSKUCount("filter=paused", 10)
-	b.clickButton("Resume trail")
+	b.clickButton("Resume " + trailName)
 	b.waitForTexts("dialog[open] .sku-choice li", trailSKUs...)
 	b.clickButton("Resume")
 	b.waitForText("The new draw applies to TR1-7, TR1-8,")
@@ -91,9 +94,9 @@ func (b *browser) checkProductAfterDraw() {
 	b.mustBuy(`{"sku":"TR1-13","quantity":4,"buyer_id":"bob"}`)
 	b.mustReserve(`{"sku":"TR1-13","quantity":7,"buyer_id":"cat"}`)
 	b.waitForTexts(".hero .number, .legend.big li:not([hidden]) b", "259", "34", "7", "259")
-	b.waitForTexts(".sizes tbody tr:is(:nth-child(4), :last-child) :is(.units, .badge)", "30 0 0 Sold out", "4 7 19 On sale")
+	b.waitForTexts(".sizes tbody tr:is(:nth-child(4), :last-child) :is(.units, .badge)", "30 0 0 0 Sold out", "4 7 19 0 On sale")
 	b.waitForTexts(".sizes .caption > *", "Limit group of 10 SKUs, 30 per buyer", "1 sold out")
-	b.waitFor(`document.querySelector('.chart').ariaLabel.includes('34 committed, 7 reserved, 259 available, 300 on hand')`)
+	b.waitFor(`document.querySelector('.chart').ariaLabel.includes('34 sold but not shipped, 7 reserved, 259 available, 300 on hand')`)
 	b.waitFor(`[...document.querySelectorAll('.bucket-units b')].reduce((sum, e) => sum + Number(e.textContent), 0) === 259`)
 	// Only demand at its anchor shard makes a SKU busy, and a buyer's shard depends on the cluster's random secret.
 	for i := range 30 {
@@ -134,14 +137,14 @@ func (b *browser) checkProductButtons() {
 	b.clickButton("Update stock")
 	b.waitForTexts(".hero .number", "264")
 
-	b.clickButton("Pause trail")
+	b.clickButton("Pause " + trailName)
 	b.click("dialog .all input")
 	b.click(`dialog [value="TR1-8"]`)
 	b.clickButton("Pause")
 	b.waitForTexts(".sizes .caption b", "1 paused")
-	b.expectButtons([]string{"Pause trail", "Resume trail"}, nil)
+	b.expectButtons([]string{"Pause " + trailName, "Resume " + trailName}, nil)
 	b.screenshotPage("light-product-mixed")
-	b.clickButton("Resume trail")
+	b.clickButton("Resume " + trailName)
 	b.waitForTexts("dialog[open] .sku-choice li", "TR1-8")
 	b.clickButton("Resume")
 	b.waitForSizes("sku.paused", 0)
@@ -156,7 +159,7 @@ func (b *browser) checkProductButtons() {
 func (b *browser) checkProductWallboard() {
 	b.setViewMode("light", 1280, 800)
 	b.chooseFromMenu(".hero", "Open wallboard")
-	b.waitForText("trail: 264 available, 7 reserved, 34 committed")
+	b.waitForText("trail: 264 available, 7 reserved, 34 sold but not shipped")
 	b.waitFor(fmt.Sprintf(`[...document.querySelectorAll('.tiles h1')].map((e) => e.firstChild.data).join(' ') === %q`, strings.Join(trailSKUs, " ")))
 	b.screenshotViewport("light-product-wall")
 	if eval[bool](b, `[document.documentElement, ...document.querySelectorAll('.tiles h1')].some((e) => e.scrollWidth > e.clientWidth) ||

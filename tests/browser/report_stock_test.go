@@ -39,14 +39,14 @@ func historyBySecond(sku string) string {
 func (b *browser) checkReportOfShortfall() {
 	b.createAndSell("cap", `{"on_hand":2}`, 2)
 	b.callAPI("POST", b.adminURL+"/v1/skus/cap/adjust", `{"delta":-1,"reason":"lost","allow_negative":true}`, nil)
-	b.visit("/#/after/cap?range=1h", `document.body.innerText.includes('Current stock: 1 on hand, 2 committed')`)
+	b.visit("/#/after/cap?range=1h", `document.body.innerText.includes('Current stock: 1 on hand, 2 sold but not shipped')`)
 	b.screenshotPage("light-report-shortfall")
 	b.waitFor(`document.querySelector('.after p.bad')?.textContent.startsWith('Shortfall: 1 unit.')`)
 }
 
 func (b *browser) checkReportOfBackorders() {
 	b.createAndSell("boot", `{"on_hand":10,"backorder_limit":3}`, 13)
-	b.visit("/#/after/boot", `document.body.innerText.includes('Current stock: 10 on hand, 13 committed')`)
+	b.visit("/#/after/boot", `document.body.innerText.includes('Current stock: 10 on hand, 13 sold but not shipped')`)
 	b.screenshotPage("light-report-backorders")
 	b.waitForText("Backordered: 3 units")
 }
@@ -59,8 +59,8 @@ func (b *browser) checkReportOfRemoval() {
 	removedAt := eval[time.Time](b, historyBySecond("sock")+`.then((h) => h.stock_changes.at(-1).at)`)
 	b.waitForSecondAfter("sock", removedAt) // The legend names the end of a period only if that is in the past.
 	for _, c := range []struct{ name, query, legend string }{
-		{"with-removal", "range=1h", "2 committed0 reserved0 available"},
-		{"before-removal", "until=" + removedAt.Format(time.RFC3339), "2 committed0 reserved8 availableat "},
+		{"with-removal", "range=1h", "2 sold, not shipped0 reserved0 available"},
+		{"before-removal", "until=" + removedAt.Format(time.RFC3339), "2 sold, not shipped0 reserved8 availableat "},
 	} {
 		b.visit("/#/after/sock?"+c.query, `document.querySelector('.facts')?.textContent.includes('Available now0')`)
 		b.screenshotPage("light-report-" + c.name)

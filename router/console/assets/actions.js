@@ -6,12 +6,12 @@
 // settings on which they agree as shared. Its dialogs list the SKUs (sku-choice.js).
 import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, text, units, when} from './ui.js';
 import {buyerRequiredOption} from './buyer-required.js';
-import {drawChange, drawField} from './draw.js';
+import {PAUSE_DURING_DRAW, drawChange, drawField, isDrawing} from './draw.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {usesFormat6} from './live.js';
 import {menu} from './menu.js';
 import {describeCountsSince, describeUntimedCounts, movementTimeQuestion} from './movement-time.js';
-import {confirmChange} from './opening.js';
+import {confirmChange, openingNotice} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {removeEndOption} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
@@ -320,14 +320,20 @@ const remove = (target) => ask({
   },
 });
 
-const setPaused = async (target, paused) => (await change(target, {paused}, paused ? 'paused' : 'resumed')).ended;
+// setPaused pauses or resumes SKUs. Only a limit group has a dialog, so the message also mentions a running draw.
+async function setPaused(target, paused) {
+  const pausesDraw = paused && !target.members && knownSKUs(target)?.some(isDrawing);
+  const done = pausesDraw ? (skus) => `${skus} paused. ${PAUSE_DURING_DRAW}` : paused ? 'paused' : 'resumed';
+  return (await change(target, {paused}, done)).ended;
+}
 
 // pauseGroup pauses or resumes the SKUs of a limit group.
 function pauseGroup(whole, paused) {
   const verb = paused ? 'Pause' : 'Resume';
   const target = withSKUChoice(whole, `SKUs to ${verb.toLowerCase()}`, {only: (sku) => sku.paused !== paused});
+  const drawNotice = paused && knownSKUs(target).some(isDrawing) ? openingNotice(PAUSE_DURING_DRAW) : null;
   ask({
-    title: `${verb} ${target.name}?`, send: verb, fields: [target.choice], done: () => setPaused(target, paused),
+    title: `${verb} ${target.name}?`, send: verb, fields: [drawNotice, target.choice], done: () => setPaused(target, paused),
     text: paused ? 'Nobody can reserve a paused SKU. Buyers can still pay for the units that they have reserved.' : '',
   });
 }

@@ -58,7 +58,7 @@ function describeReconciliation(/** @type {Record<string, any>} */ audit) {
   const result = audit.short
     ? `Shortfall: ${units(audit.short)}. Incoming and released stock covers the shortfall first.`
     : 'Every unit is accounted for, and nothing is oversold.';
-  const figures = ['on_hand', 'committed', 'reserved', 'available'].map((field) => `${count(audit[field])} ${field.replace('_', ' ')}`);
+  const figures = ['on_hand', 'committed', 'reserved', 'available'].map((field) => `${count(audit[field])} ${field === 'committed' ? 'sold but not shipped' : field.replace('_', ' ')}`);
   if (audit.safety_stock) figures.push(`${count(audit.safety_stock)} safety stock`);
   const backordered = audit.backordered ? ` Backordered: ${units(audit.backordered)}, reserved or sold but not in stock yet.` : '';
   return `${result} Current stock: ${figures.join(', ')}.${backordered}`;
@@ -148,8 +148,10 @@ export function after(name) {
     range.suggest(h);
     text(when, describeRange(h));
     const took = Date.parse(h.sold_out_at) - 1000 * first.at;
+    // The history knows only the step in which the first request came.
+    const tookText = h.step_seconds > 1 ? `about ${duration(took - took % (1000 * h.step_seconds))}` : duration(took);
     if (!isTracked(h)) text(lead, 'This SKU is not tracked, so it never sells out.');
-    else text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, ${duration(took)} after the first reservation request` : ''}.` : `${units(sum((r) => r.sold))} sold in this period.`);
+    else text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, ${tookText} after the first reservation request` : ''}.` : `${units(sum((r) => r.sold))} sold in this period.`);
     const step = duration(1000 * h.step_seconds);
     const most = h.data.reduce((a, b) => (b.held > a.held ? b : a));
     const totals = {...h, missed_demand: sum(missedDemand)};

@@ -21,6 +21,12 @@ const sizeOf = (/** @type {Bucket} */ bucket) => bucket.committed + bucket.reser
 const routeOf = (/** @type {Flow} */ flow) => `${flow.from} ${flow.to}`;
 const keyOf = (/** @type {Transfer} */ transfer) => `${transfer.at} ${routeOf(transfer)}`;
 
+// placeBuckets puts the panel after the sales, because staff cannot act on it. The demo is about shards, and shows it first.
+export function placeBuckets(/** @type {HTMLElement} */ panel, /** @type {HTMLElement} */ sales, /** @type {boolean} */ isDemo) {
+  if (isDemo && sales.previousSibling !== panel) sales.before(panel);
+  if (!isDemo && sales.nextSibling !== panel) sales.after(panel);
+}
+
 // bucketsPanel returns the panel, which is hidden unless the SKU has several buckets.
 export function bucketsPanel() {
   const rows = el('ul');
@@ -120,7 +126,8 @@ function bucketRow(/** @type {Bucket} */ {shard}) {
     text(leader, view.leader ? `Leader: ${view.leader}` : 'No leader');
     leader.title = leader.textContent; // A long name is cut off.
     leader.classList.toggle('bad', !view.leader);
-    for (const [i, part] of BUCKET_PARTS.entries()) pieces[i].style.width = `${100 * view[part.name] / view.scale}%`;
+    const levels = {...view, in_transit: 0}; // Units in transit are in no bucket.
+    for (const [i, part] of BUCKET_PARTS.entries()) pieces[i].style.width = `${100 * part.of(levels) / view.scale}%`;
     text(available, count(view.available));
     text(change, describeChange(view.change));
   }

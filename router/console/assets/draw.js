@@ -1,5 +1,6 @@
 // The draw of a SKU, in which the sale opens for each buyer at a random turn.
 import {POLICY_FIELDS} from './policy-fields.js';
+import {serverNow} from './server-clock.js';
 import {field, units} from './ui.js';
 
 /** @typedef {{sale_starts_at?: string, draw_seconds?: number}} SKU */
@@ -15,6 +16,11 @@ export function drawEnd(/** @type {SKU} */ sku) {
 export function lastTurn(/** @type {SKU & {sale_ends_at?: string}} */ sku) {
   return Math.min(drawEnd(sku), Date.parse(sku.sale_ends_at) || Infinity);
 }
+
+export const PAUSE_DURING_DRAW = 'A draw is running, and its turns keep passing during a pause. When you resume, you can start a new draw.';
+
+// isDrawing reports whether the draw of a SKU has started, and still has turns to come.
+export const isDrawing = (/** @type {SKU} */ sku) => Date.parse(sku.sale_starts_at) <= serverNow() && serverNow() < lastTurn(sku);
 
 /**
  * drawField returns a dialog's input "draw_seconds".

@@ -3,7 +3,9 @@ import {SALE_STATUS, badge, saleStatus} from './badges.js';
 import {drawEnd, lastTurn} from './draw.js';
 import {groupListLink, groupSaleLink} from './limit-group.js';
 import {pageReader, repeatWhileVisible} from './page-reads.js';
+import {nameOfGroup} from './product-name.js';
 import {serverNow} from './server-clock.js';
+import {compareSizes} from './size-order.js';
 import {NOT_TRACKED, count, duration, el, isTracked, keyed, skuLink, text, units, when} from './ui.js';
 
 /** @typedef {{sku: string, available: number, limit_group?: string, sale_starts_at?: string, sale_ends_at?: string, draw_seconds?: number}} SKU */
@@ -73,6 +75,7 @@ export function drawsPanel() {
   repeatWhileVisible(REFRESH_INTERVAL_MS, async () => {
     try {
       list = await read('console/draws');
+      list.data.sort((a, b) => compareSizes(a.sku, b.sku));
       hasFailed = false;
     } catch {
       hasFailed = true;
@@ -144,6 +147,6 @@ function productItem(/** @type {Product} */ {link, skus: members}) {
     const pause = paused === skus.length ? 'paused' : paused > 0 && `${count(paused)} paused`;
     text(stock, [skus.length > 1 && units(skus.length, 'SKU'), available, pause].filter(Boolean).join(', '));
   }
-  const name = members.length > 1 ? members[0].limit_group : members[0].sku;
+  const name = members.length > 1 ? nameOfGroup(members[0].limit_group, members) : members[0].sku;
   return {element: el('li', {}, el('a', {href: link}, name), ' ', stock), update};
 }

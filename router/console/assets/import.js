@@ -17,6 +17,10 @@ const ARRIVAL_TIME = {label: 'Happened at', hint: 'When the units arrived. Leave
 
 const isFirstCount = (reason) => reason.code === 'shipping-unknown';
 const lacksCountTime = (reason) => reason.hint?.options.some(({name}) => name === 'counted_at');
+const isExistingSKU = (reason) => reason.code === 'sku-exists';
+
+// lacksMeaning reports whether a preview would change nothing, only because the user has not said what the quantities are.
+const lacksMeaning = (s) => s.created + s.changed === 0 && s.reasons.some(isExistingSKU);
 
 // importer shows the plan of an import, and does it. done is called after a change.
 export function importer(/** @type {() => void} */ done) {
@@ -56,12 +60,18 @@ export function importer(/** @type {() => void} */ done) {
     const lacking = [
       firstCount.update(Boolean(shipmentAnswer(firstCount) || s?.reasons.some(isFirstCount)), s?.shipments),
       recount.update(Boolean(s?.recount_shipments) || (shipmentAnswer(recount) ?? 'none') !== 'none', s?.recount_shipments),
-      sectionWithEverything() && s?.reasons.some(lacksCountTime) && 'Enter the time of the count.',
     ];
     return lacking.find(Boolean) ?? '';
   };
 
-  // askAboutArrival does the same for a restock of SKUs that were counted recently.
+  // askAboutQuantities returns the question about the meaning of the quantities, or about the time of their count.
+  const askAboutQuantities = (s) => {
+    if (s && lacksMeaning(s)) return `These SKUs already exist. Under “Import quantities as”, select an inventory count or a restock, or select “${policy.textContent.trim()}”.`;
+    if (!s?.reasons.some(lacksCountTime)) return '';
+    return booked.hidden || form.elements.booked.checked ? 'Enter the time of the count.' : `Enter the time of the count, or select “${booked.textContent.trim()}”.`;
+  };
+
+  // askAboutArrival returns the question for a restock of SKUs that were counted recently.
   const askAboutArrival = (s) => {
     if (s && !arrivalAnswer().happened_at) arrival.showCounts(s.recent_counts);
     const answer = arrivalAnswer();
@@ -101,10 +111,10 @@ export function importer(/** @type {() => void} */ done) {
     if (read.recall(s?.reading ?? error.problem?.reading)) { await look(); return; }
     plan = s;
     read.show(s?.reading ?? error.problem?.reading, !s || s.reasons.some(needsFileSettings));
-    found.replaceChildren(...(s ? goods(s, read.setMappings, Boolean(sectionWithEverything())) : [el('p.notice.critical', {}, error.message)]));
+    found.replaceChildren(...(s ? goods(s, read.setMappings) : [el('p.notice.critical', {}, error.message)]));
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
     const doubts = read.questions.hasUnanswered();
-    const unanswered = [askAboutShipments(s), askAboutArrival(s)].find(Boolean);
+    const unanswered = [askAboutShipments(s), askAboutQuantities(s), askAboutArrival(s)].find(Boolean);
     text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : ''));
     fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
@@ -200,7 +210,7 @@ function warningItem(warning, setMappings) {
 }
 
 // goods shows some new SKUs, the largest changes, and what is left out. Only a preview has setMappings.
-function goods(s, setMappings, asksForCountTime) {
+function goods(s, setMappings) {
   const rest = s.changed + (s.partly_applied ?? 0) - s.changes.length;
   const rows = [
     ...s.new.map((n) => [n.sku, n.name ?? '', initialStock(n), rulesInWords(n.rules), status('New', -n.units)]),
@@ -211,7 +221,7 @@ function goods(s, setMappings, asksForCountTime) {
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
     s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);
-  const isAsked = (reason) => isFirstCount(reason) || (asksForCountTime && lacksCountTime(reason));
+  const isAsked = (reason) => isFirstCount(reason) || lacksCountTime(reason) || (lacksMeaning(s) && isExistingSKU(reason));
   const reasons = s.reasons.filter((reason) => !s.dry_run || !isAsked(reason)); // A preview asks about these rows instead.
   const shortfall = shortfallOf(s);
   const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code) && w !== shortfall), s.cannot_undo && {detail: s.cannot_undo}].filter(Boolean);

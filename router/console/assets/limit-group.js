@@ -1,12 +1,14 @@
 // @ts-check
 // Limit groups, which the console treats as products: their lookup, their addresses and their actions.
 import {withParameters} from './address.js';
+import {nameOfGroup} from './product-name.js';
+import {inSizeOrder} from './size-order.js';
 import {el, units} from './ui.js';
 
 /**
  * @typedef {{sku: string, name?: string, metadata?: {name?: unknown}, paused: boolean, available: number, reserved: number,
  *   committed: number, in_transit: number, on_hand: number, max_per_buyer: number, buyer_required: boolean, limit_group?: string,
- *   sale_starts_at?: string, sale_ends_at?: string, draw_seconds?: number, tracked?: boolean}} Member
+ *   sale_starts_at?: string, sale_ends_at?: string, draw_seconds?: number, tracked?: boolean, waiting?: number}} Member
  */
 /** @typedef {{name: string, data: Member[], size: number, truncated: boolean}} Group */
 /** @typedef {(path: string, parameters: Record<string, string>) => Promise<any>} Reader */
@@ -32,7 +34,7 @@ export async function findGroup(read, name, filter = '') {
   if (!name || new TextEncoder().encode(name).length > MAX_GROUP_NAME_BYTES) return null;
   try {
     const group = await read('console/group', {limit_group: name, filter});
-    return group.size > 0 ? {...group, name} : null;
+    return group.size > 0 ? {...group, name, data: inSizeOrder(group.data)} : null;
   } catch (error) {
     // The text is not a valid name, the token has a SKU prefix, or a node of an earlier release has responded.
     if ([400, 403, 404].includes(/** @type {{problem?: {status: number}}} */ (error).problem?.status ?? 0)) return null;
@@ -51,7 +53,8 @@ export function groupTarget(/** @type {string} */ name, /** @type {Member[]} */ 
   const [first] = members;
   const sharedFields = DIALOG_FIELDS.filter((field) => members.every((sku) => sku[field] === first?.[field]));
   const shared = Object.fromEntries(sharedFields.map((field) => [field, first?.[field]]));
-  return {name, select: {skus: members.map(({sku}) => sku)}, members, summaries: members, shared: {...shared, limit_group: name}};
+  const select = {skus: members.map(({sku}) => sku)};
+  return {name: nameOfGroup(name, members), select, members, summaries: members, shared: {...shared, limit_group: name}};
 }
 
 // groupNotice returns the notice that a search has found a group. Its update method hides it if the group is null.

@@ -5,13 +5,11 @@ import {el, field} from './ui.js';
 
 /** @typedef {{sku: string, limit_group?: string}} SKU */
 
-// suggestGroupName returns the group that the SKUs already share, or a new name. A new name contains a whole SKU,
-// because a common prefix such as "ART-100" could also name the group of another product.
-function suggestGroupName(/** @type {SKU[]} */ skus) {
+// sharedGroup returns the group that the SKUs already share, or ''. The console suggests no new name, because a whole SKU
+// would name one size, and a common prefix such as "ART-100" could also name the group of another product.
+function sharedGroup(/** @type {SKU[]} */ skus) {
   const groups = new Set(skus.map((sku) => sku.limit_group).filter(Boolean));
-  if (groups.size === 1) return [...groups][0];
-  const name = `${skus[0].sku}-group`;
-  return new TextEncoder().encode(name).length <= MAX_GROUP_NAME_BYTES ? name : '';
+  return groups.size === 1 ? [...groups][0] : '';
 }
 
 function choice(value, label, explanation) {
@@ -34,8 +32,8 @@ export function limitScopeQuestion(noLimit, skus) {
   const each = choice('each', 'Each SKU separately', `With a limit of 1, a buyer can get one of every SKU.${leavesGroups}`);
   const keep = choice('keep', 'Each existing limit group', 'SKUs that share a limit keep sharing it. Every other SKU has its own limit.');
   const group = field(POLICY_LABELS.limit_group,
-    {name: 'group', required: true, maxLength: MAX_GROUP_NAME_BYTES, value: skus ? suggestGroupName(skus) : ''},
-    'All SKUs with this group name share the limit, so use a different name for each product.');
+    {name: 'group', required: true, maxLength: MAX_GROUP_NAME_BYTES, value: skus ? sharedGroup(skus) : ''},
+    'For example, the product’s name. All SKUs with this group name share the limit, so use a different name for each product.');
   const question = el('fieldset.limit-scope', {},
     el('legend', {}, 'Apply the limit to'), together, group, each, mayHaveGroups ? keep : null);
 

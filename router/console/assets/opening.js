@@ -4,6 +4,7 @@
 // If the user cancels, the functions here throw an AbortError, which leaves an underlying form open.
 import {reopeningWarning} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
+import {compareSizes} from './size-order.js';
 import {ask, el, field, joinWithAnd, json, newKey, units, when} from './ui.js';
 
 /** @typedef {{warning?: string, interrupted_draws?: string[], divergence?: string, old_waitlist?: string}} OpeningCheck */
@@ -12,8 +13,6 @@ import {ask, el, field, joinWithAnd, json, newKey, units, when} from './ui.js';
 const DEFAULT_MINUTES_UNTIL_NEW_DRAW = 2;
 const MAX_MINUTES_UNTIL_NEW_DRAW = 24 * 60;
 const MAX_NAMED_SKUS = 100;
-
-const collator = new Intl.Collator(undefined, {numeric: true});
 
 /**
  * readCheck returns the server's check. A failed check becomes a warning, so that the user can still decide.
@@ -88,7 +87,7 @@ async function offerNewDraw(/** @type {OpeningCheck} */ {warning, interrupted_dr
       openingNotice(warning),
       divergence ? openingNotice(divergence.replace('This change', 'A new draw')) : null,
       oldWaitlist ? openingNotice(oldWaitlist) : null,
-      skus.length > 1 && skus.length <= MAX_NAMED_SKUS ? el('p.note', {}, `The new draw applies to ${joinWithAnd(skus.toSorted(collator.compare))}.`) : null,
+      skus.length > 1 && skus.length <= MAX_NAMED_SKUS ? el('p.note', {}, `The new draw applies to ${joinWithAnd(skus.toSorted(compareSizes))}.`) : null,
       field('Minutes until the new draw starts', delay, 'Every buyer gets a new turn. Existing reservations are kept.'),
     ],
     send: 'Resume with a new draw',

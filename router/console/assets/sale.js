@@ -5,12 +5,14 @@ import {PRODUCT_SCOPE, live, shownSKUs, watch} from './live.js';
 import {chart, legend} from './charts.js';
 import {buttons, single} from './actions.js';
 import {link} from './after.js';
-import {bucketsPanel} from './buckets.js';
+import {bucketsPanel, placeBuckets} from './buckets.js';
 import {drawsPanel} from './draws-panel.js';
+import {formerGroupList} from './former-group.js';
 import {groupListLink, groupReportLink, groupSaleLink, groupTarget, groupWallLink} from './limit-group.js';
+import {nameOfGroup, productNameOf} from './product-name.js';
 import {salesSummary} from './sales-summary.js';
 import {stopButton} from './sales.js';
-import {sharedName, sizesTable} from './sizes.js';
+import {sizesTable} from './sizes.js';
 import {curve, hero, list} from './stock.js';
 
 const asked = [
@@ -47,7 +49,8 @@ const STAY = 30_000; // milliseconds for which the page keeps a SKU, and keeps i
 export function sale(pinnedGroup = '') {
   const scope = pinnedGroup ? `limit_group=${encodeURIComponent(pinnedGroup)}` : PRODUCT_SCOPE;
   const name = el('a');
-  const wallboard = el('button', {onclick: () => location.assign(groupWallLink(name.textContent))}, 'Open wallboard');
+  let group = ''; // The name of the limit group that is shown.
+  const wallboard = el('button', {onclick: () => location.assign(groupWallLink(group))}, 'Open wallboard');
   const act = buttons(['Restock', 'Limit'], ['Opens', 'Ends', wallboard]);
   const top = hero(el('h1', {}, name), act.element);
   const sizes = sizesTable();
@@ -62,13 +65,13 @@ export function sale(pinnedGroup = '') {
   const also = el('section', {}, el('h2', {}, 'Also selling now'), others.element);
   const buckets = bucketsPanel();
   const draws = drawsPanel();
-  const calm = quiet(draws, pinnedGroup);
+  const former = formerGroupList();
+  const calm = quiet(draws, pinnedGroup, former);
   const together = el('p.together', {}, salesSummary(draws.ranInLast24Hours), ' ', el('a', {href: '#/totals'}, 'View reports'), stopButton());
   const heading = el('div', {hidden: true}, top.element, unlisted.element);
   const overview = el('div.overview', {}, heading, calm.element, draws.element, sizes.element);
-  const selling = el('div', {hidden: true}, buckets.element,
-    el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), el('div.side', {}, promise.element, who.element)),
-    el('div.halves', {}, requests.element, times.element), also);
+  const sales = el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), el('div.side', {}, promise.element, who.element));
+  const selling = el('div', {hidden: true}, sales, el('div.halves', {}, requests.element, times.element), also);
   let [shown, until, touched] = ['', 0, 0]; // the SKU, till when it stays, and when somebody last moved to it
   let product = ''; // the address of the product that is shown
   for (const event of ['pointermove', 'pointerdown', 'focusin', 'keydown']) {
@@ -98,9 +101,12 @@ export function sale(pinnedGroup = '') {
       calm.element.hidden = !!m.sku;
       sizes.update(m.group);
       if (!m.sku) return calm.update(m);
-      text(name, m.sku.sku);
+      group = m.group ? m.sku.sku : '';
+      if (pinnedGroup) former.remember(m.group ?? [m.sku]);
+      text(name, m.group ? nameOfGroup(group, m.group) : productNameOf(m.sku) || m.sku.sku);
       name.href = address;
-      top.update(m.sku, m.group && sharedName(m.group));
+      top.update(m.sku, name.textContent === m.sku.sku ? '' : `${m.group ? 'Limit group' : 'SKU'} ${m.sku.sku}`);
+      placeBuckets(buckets.element, sales, m.demo);
       through.update(m.sku);
       unlisted.update(m);
       act.update(m.group ? groupTarget(m.sku.sku, m.group) : single(m.sku), turned);
@@ -128,10 +134,13 @@ function unlistedGroupNotice() {
 }
 
 // quiet is what there is to see when nothing sells.
-function quiet(draws, pinnedGroup) {
+function quiet(draws, pinnedGroup, former) {
   const [title, why] = [el('h1', {}, 'Loading…'), el('p')];
-  return {element: el('section.empty', {}, title, why, el('p', {}, el('a', {href: '#/skus'}, 'View all SKUs'))), update(m) {
+  return {element: el('section.empty', {}, title, why, former.element, el('p', {}, el('a', {href: '#/skus'}, 'View all SKUs'))), update(m) {
+    const isDissolved = !m.uncounted && !m.group_unlisted && former.show();
+    former.element.hidden = !isDissolved;
     if (m.uncounted) text(title, 'Live data is unavailable');
+    else if (isDissolved) text(title, 'These SKUs no longer share a limit');
     else if (pinnedGroup) text(title, m.group_unlisted ? `The SKUs of ${pinnedGroup} can’t be listed during the upgrade` : `Limit group ${pinnedGroup} was not found`);
     else if (draws.isRunning()) text(title, 'A draw is running');
     else text(title, draws.isScheduled() ? 'A draw is scheduled' : 'No sales activity right now');

@@ -25,7 +25,7 @@ export function salesSummary(/** @type {() => boolean} */ includesDraw) {
   repeatWhileVisible(REFRESH_INTERVAL_MS, async () => {
     try {
       const summary = await read('v1/sales/summary');
-      text(sentence, `Last 24 hours, as of ${clock(summary.until)}: ${units(summary.sold)} sold. ` +
+      text(sentence, `All SKUs in the last 24 hours, as of ${clock(summary.until)}: ${units(summary.sold)} sold. ` +
         describeMissed(missedDemand(summary), includesDraw()));
       warning.hidden = !isIncomplete(summary);
     } catch {

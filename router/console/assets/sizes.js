@@ -1,30 +1,21 @@
 // @ts-check
 // The table on the Sale page with one row for each SKU of a limit group.
 import {SALE_STATUS, badge, saleStatus, skuBadgeStatus} from './badges.js';
+import {productNameOf, sharedName} from './product-name.js';
 import {bar} from './stock.js';
 import {availableText, count, el, keyed, skuLink, text, units} from './ui.js';
 
 /** @typedef {import('./limit-group.js').Member} Member */
 
 const FIGURES = [
-  {name: 'Committed', of: (/** @type {Member} */ sku) => count(sku.committed)},
+  {name: 'Sold, not shipped', of: (/** @type {Member} */ sku) => count(sku.committed)},
   {name: 'Reserved', of: (/** @type {Member} */ sku) => count(sku.reserved)},
   {name: 'Available', of: availableText},
+  {name: 'Waiting', of: (/** @type {Member} */ sku) => count(sku.waiting ?? 0)},
 ];
 
 // withUnitsInTransit keeps a SKU from looking sold out while its last units move between shards.
 const withUnitsInTransit = (/** @type {Member} */ sku) => ({...sku, available: sku.available + sku.in_transit});
-
-const productNameOf = (/** @type {Member} */ sku) => (typeof sku.metadata?.name === 'string' ? sku.metadata.name : '');
-
-// sharedName returns the words with which all product names start. A number keeps the word before it, as in "US 10".
-export function sharedName(/** @type {Member[]} */ members) {
-  const [words = [], ...others] = members.map((sku) => productNameOf(sku).split(' '));
-  const firstDifferent = words.findIndex((word, i) => others.some((other) => other[i] !== word));
-  if (firstDifferent < 0) return words.join(' ');
-  const hasUnit = firstDifferent > 1 && /^\d/.test(words[firstDifferent] ?? '') && /^\p{L}{2,4}$/u.test(words[firstDifferent - 1] ?? '');
-  return words.slice(0, firstDifferent - Number(hasUnit)).join(' ').replace(/[\s,:/|–-]+$/, '');
-}
 
 function describeGroup(/** @type {Member[]} */ members) {
   const limits = members.map((sku) => sku.max_per_buyer);

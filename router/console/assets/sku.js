@@ -2,7 +2,7 @@
 import {ask, attempt, count, duration, el, field, json, keyed, say, skuLink, skuPath, stamp, text, units, when} from './ui.js';
 import {buttons, single} from './actions.js';
 import {link} from './after.js';
-import {bucketsPanel} from './buckets.js';
+import {bucketsPanel, placeBuckets} from './buckets.js';
 import {BYPASS_WARNING, REQUIRE_BUYER} from './buyer-required.js';
 import {release} from './find.js';
 import {groupSaleLink} from './limit-group.js';
@@ -30,7 +30,8 @@ export function sku(name) {
   const preordered = preorders(name);
   const changes = skuChanges(name);
   const open = el('div.reservations', {}, skuOrders(name), held(name).element, preordered.element);
-  const there = el('div', {hidden: true}, top.element, shards.element, el('div.wide-and-side', {}, made.element, figure, rules.element), changes.element, open);
+  const sales = el('div.wide-and-side', {}, made.element, figure, rules.element);
+  const there = el('div', {hidden: true}, top.element, sales, changes.element, open);
   return {
     title: name, sku: name, element: el('div', {}, there, missing),
     update(m) {
@@ -45,6 +46,7 @@ export function sku(name) {
       else if (m.sku.backorder_limit || m.sku.expected_at || m.sku.short) preordered.reveal();
       [top, made, through, rules].forEach((part) => { part.update(m.sku); });
       act.update(single(m.sku));
+      placeBuckets(shards.element, sales, m.demo);
       shards.update(m);
       group.hidden = !m.sku.limit_group;
       groupLink.href = groupSaleLink(m.sku.limit_group ?? '');

@@ -7,6 +7,7 @@ import {lastTurn, drawField} from './draw.js';
 import {exportButton} from './export.js';
 import {importer} from './import.js';
 import {findGroup, groupNotice, matchesSearch} from './limit-group.js';
+import {inSizeOrder} from './size-order.js';
 import {live, usesFormat6} from './live.js';
 import {menu} from './menu.js';
 import {LONG_TIMEOUT, pageReader, pauseAfter} from './page-reads.js';
@@ -171,7 +172,7 @@ async function pages(read, asked, most) {
 async function pagesWithGroup(read, asked, most) {
   const [page, group] = await Promise.all([pages(read, asked, most), findGroup(read, asked.search, asked.filter)]);
   const rows = [...new Map([...group?.data ?? [], ...page.rows].map((s) => [s.sku, s])).values()];
-  return {rows, more: page.more, group, hasGroupRows: Boolean(group?.data.some((s) => !matchesSearch(s, asked.search)))};
+  return {rows: inSizeOrder(rows), more: page.more, group, hasGroupRows: Boolean(group?.data.some((s) => !matchesSearch(s, asked.search)))};
 }
 
 // measure notes how many units there are, and from that when the last one goes: as the nodes do for what sells most, whose word goes first.

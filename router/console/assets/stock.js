@@ -2,11 +2,12 @@
 import {NOT_TRACKED, availableText, brief, count, duration, el, isTracked, keyed, rate, skuLink, soon, text, units} from './ui.js';
 import {badge, skuBadgeStatus} from './badges.js';
 import {age, live} from './live.js';
+import {productNameOf} from './product-name.js';
 import {chart} from './charts.js';
 
 // parts are a SKU's units by what became of them. Their order and colors are the same everywhere.
 export const parts = [
-  {color: 'sold', name: 'committed', of: (s) => s.committed},
+  {color: 'sold', name: 'sold, not shipped', of: (s) => s.committed},
   {color: 'held', name: 'reserved', of: (s) => s.reserved},
   {color: 'left', name: 'available', of: (s) => s.available + s.in_transit},
   {color: 'kept', name: 'safety stock', of: (s) => s.safety_stock},
@@ -42,9 +43,12 @@ export function hero(title, actions = null) {
   const product = el('p.product');
   const status = badge();
   const shortfall = el('p.shortfall.bad', {hidden: true});
+  const [sold, waiting] = [el('b'), el('b')];
+  const waitlist = el('li', {}, waiting, ' on the waitlist');
+  const totals = el('ul.legend.sale-totals', {}, el('li', {}, sold, ' sold in total'), waitlist);
   const element = el('section.hero', {}, el('div.title', {}, title, status.element, product),
-    el('p.left-now', {}, number, el('span.beside', {}, unit, how)), actions, all.element, legend, shortfall);
-  return {element, update(sku, subtitle = typeof sku.metadata?.name === 'string' ? sku.metadata.name : '') {
+    el('p.left-now', {}, number, el('span.beside', {}, unit, how)), actions, all.element, legend, totals, shortfall);
+  return {element, update(sku, subtitle = productNameOf(sku)) {
     text(product, subtitle);
     status.update(skuBadgeStatus({...sku, available: sku.available + sku.in_transit}));
     text(number, availableText(sku));
@@ -54,6 +58,10 @@ export function hero(title, actions = null) {
     text(how, age() ? `Updated ${duration(age())} ago: ${live.moment.uncounted}` : stateOf(live.moment));
     how.hidden = how.textContent === status.element.textContent;
     legend.hidden = Boolean(sku.components);
+    totals.hidden = legend.hidden;
+    text(sold, count(live.moment.sold_in_total));
+    text(waiting, count(sku.waiting ?? 0));
+    waitlist.hidden = !sku.waiting;
     all.element.hidden = legend.hidden || !isTracked(sku);
     shortfall.hidden = !sku.short;
     text(shortfall, sku.short ? `Shortfall: ${units(sku.short)}. Incoming and released stock covers the shortfall first.` : '');
@@ -75,7 +83,7 @@ export function curve(height = 310) {
   });
   return {...c, update(sku) {
     const stock = isTracked(sku) ? `${count(sku.available)} available, ${count(sku.on_hand)} on hand` : 'not tracked';
-    c.update(`${count(sku.committed)} committed, ${count(sku.reserved)} reserved, ${stock}`);
+    c.update(`${count(sku.committed)} sold but not shipped, ${count(sku.reserved)} reserved, ${stock}`);
   }};
 }
 

@@ -68,16 +68,21 @@ export function isTracked(sku) {
 // availableText returns the available units of a SKU as text.
 export const availableText = (sku) => (isTracked(sku) ? count(sku.available ?? 0) : NOT_TRACKED);
 
-// duration says how long a time in milliseconds is.
+const DURATION_UNITS = [[86400, (n) => units(n, 'day')], [3600, (n) => `${n} h`], [60, (n) => `${n} min`], [1, (n) => `${n} s`]];
+
+// duration says how long a time in milliseconds is, such as "1 min 30 s". It is exact to the second.
 export function duration(ms) {
   if (ms < 10) return `${tenth.format(ms)} ms`;
   if (ms < 1000) return `${Math.round(ms)} ms`;
   const s = ms / 1000;
   if (s < 10) return `${Number.isInteger(s) ? s : tenth.format(s)} s`;
-  if (s < 90) return `${Math.round(s)} s`;
-  if (s < 5400) return `${Math.round(s / 60)} min`;
-  if (s < 129600) return `${Math.round(s / 3600)} h`;
-  return `${Math.round(s / 86400)} days`;
+  const parts = [];
+  let rest = Math.round(s);
+  for (const [seconds, format] of DURATION_UNITS) {
+    if (rest >= seconds) parts.push(format(Math.floor(rest / seconds)));
+    rest %= seconds;
+  }
+  return parts.join(' ');
 }
 
 const [clocks, days] = [new Intl.DateTimeFormat(undefined, {timeStyle: 'medium'}), new Intl.DateTimeFormat(undefined, {day: 'numeric', month: 'short'})];

@@ -109,7 +109,7 @@ function describeTotal({name, size, truncated}, skus) {
   const subject = truncated ? `Part of ${name} (${units(size, 'SKU')})` : name;
   const members = skus.filter((s) => s.limit_group === name && isTracked(s));
   const sum = (field) => count(members.reduce((total, s) => total + s[field], 0));
-  return members.length ? `${subject}: ${sum('available')} available, ${sum('reserved')} reserved, ${sum('committed')} committed` : subject;
+  return members.length ? `${subject}: ${sum('available')} available, ${sum('reserved')} reserved, ${sum('committed')} sold but not shipped` : subject;
 }
 
 // captionOf says what the large number counts.
@@ -124,9 +124,9 @@ function stateOf(s) {
   if (s.missing) return 'SKU not found';
   const status = saleStatus(s);
   if (status === SALE_STATUS.scheduled) return `${s.draw_seconds ? 'Draw' : 'Sale'} starts ${soon(s.sale_starts_at)}`;
-  if (status === SALE_STATUS.drawing) return `${count(s.committed)} committed, draw ends ${soon(lastTurn(s))}`;
+  if (status === SALE_STATUS.drawing) return `${count(s.committed)} sold but not shipped, draw ends ${soon(lastTurn(s))}`;
   if (status === SALE_STATUS.ended) return `Sale ended ${soon(s.sale_ends_at)}`;
-  return status === SALE_STATUS.onSale ? `${count(s.committed)} committed, ${gone ? `sells out around ${soon(gone)}` : `${count(s.reserved)} reserved`}` : status.label;
+  return status === SALE_STATUS.onSale ? `${count(s.committed)} sold but not shipped, ${gone ? `sells out around ${soon(gone)}` : `${count(s.reserved)} reserved`}` : status.label;
 }
 
 // onWall leads to this page with some SKUs.
