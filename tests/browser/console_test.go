@@ -539,7 +539,7 @@ func TestWriteReadmeScreenshots(t *testing.T) {
 	if !*update {
 		t.Skip("only with -update")
 	}
-	const width, height = 1200, 1040
+	const width, height = 1200, 1032
 	b := openBrowser(t, startDevCluster(t, "--demo", "--shards", "2", "--in-use", "2"))
 	b.setViewMode("light", width, height)
 	b.visit("/#/", consolePages[0].ready)
