@@ -11,7 +11,7 @@ import (
 
 const (
 	// minSilenceBeforeProbes keeps an impatient caller from causing probes.
-	minSilenceBeforeProbes = time.Second
+	minSilenceBeforeProbes = 500 * time.Millisecond
 	// minIdleTimeBeforeProbe spares the connections that have just worked.
 	minIdleTimeBeforeProbe = 2 * time.Second
 )

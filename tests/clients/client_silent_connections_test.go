@@ -24,7 +24,10 @@ const client = new Stockade(NODE, { timeout: 60_000, batch: false, transport: TR
 await Promise.all(Array.from({ length: IDLE }, () => client.cancel('early')))
 await new Promise(setImmediate) // The runtime frees the last connection at the end of this turn.
 await client.confirm('r')
-process.exit()`},
+// A probe must not keep the process alive.
+await new Promise(setImmediate)
+const active = process.getActiveResourcesInfo().filter((kind) => /Timeout|TCP/.test(kind))
+if (TRANSPORT === 'node:http' && active.length > 0) throw new Error('still active: ' + active)`},
 	"python": {"python3 -B -", `
 import concurrent.futures, os, time, stockade
 client = stockade.Stockade(os.environ["NODE"], timeout=60, batch=False)

@@ -453,8 +453,9 @@ class Client {
     /** @type {Exchange | undefined} */
     let exchange
     const timer = setTimeout(() => exchange?.abort(), idleProbeTimeout)
+    Object(timer).unref?.()
     try {
-      exchange = this.#transport(node + probePath, { method: 'HEAD', headers: this.#credentials })
+      exchange = this.#transport(node + probePath, { method: 'HEAD', headers: this.#credentials, isBackground: true })
       await exchange.response
     } catch {
       // The connection is closed.
@@ -739,6 +740,7 @@ class NodeSelector {
 
 /**
  * @typedef {object} OutgoingRequest
+ * @property {boolean} [isBackground] With node:http, the request does not keep the process alive.
  * @property {string} method
  * @property {Record<string, string>} headers
  * @property {string | undefined} [body]
@@ -797,6 +799,7 @@ function sendWithNode(module, url, request) {
   }
   // Node.js would send the body of a DELETE request without its length.
   if (request.body) outgoing.setHeader('Content-Length', Buffer.byteLength(request.body))
+  if (request.isBackground) outgoing.on('socket', (socket) => socket.unref())
   const startedAt = performance.now()
   /** @type {Exchange['abort']} */
   let abort = () => {}

@@ -104,6 +104,8 @@ class Pool:
             for idle in self._idle.values():
                 taken += [connection for connection in idle if connection.idle_since <= cutoff]
                 idle[:] = [connection for connection in idle if connection.idle_since > cutoff]
+            # The replacement of a first connection is no additional one.
+            self._first = {use: first for use, first in self._first.items() if first not in taken}
         return taken
 
     def _pop_idle_or_queue(self, claim: Claim) -> Optional[Connection]:
