@@ -67,6 +67,7 @@ func TestPrepareNextDrop(t *testing.T) {
 	for _, command := range []string{"reset-buyers", "clear-waitlist"} {
 		runCLI(t, "sku", command, "boot", "--ops-url", "http://"+dev.Ops).ExpectCodeAndStderr(t, exitError, "sku-not-found")
 	}
+	checkWarningsAboutWaitlist(t, dev)
 }
 
 // TestScheduleDraw gives a SKU a draw in each way, and takes it away again.
@@ -171,5 +172,21 @@ func TestNextDropCommandsReportPendingShards(t *testing.T) {
 		if got.ExitCode != exitOK || !strings.Contains(got.Stdout, "shard 3") {
 			t.Errorf("%s exited with %d and printed %s%s, want it to name shard 3", command, got.ExitCode, got.Stdout, got.Stderr)
 		}
+	}
+}
+
+// checkWarningsAboutWaitlist restocks a SKU that has a waitlist, and then schedules its next drop.
+func checkWarningsAboutWaitlist(t *testing.T, dev addresses) {
+	sku := func(args ...string) clitest.Result {
+		return runCLI(t, append(append([]string{"sku"}, args...), "--ops-url", "http://"+dev.Ops)...)
+	}
+	sku("put", "cap", "--on-hand", "0").ExpectCodeAndStderr(t, exitOK)
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, dev.HTTP, "/v1/waitlist", "cap", map[string]any{"sku": "cap", "quantity": 5, "buyer_id": "ann"})
+	await.Until(t, "the SKU shows its waitlist", func() bool { return strings.Contains(sku("show", "cap", "--json").Stdout, `"waiting":1`) })
+	if got := sku("restock", "cap", "1"); !strings.Contains(got.Stdout, "1 waitlist entry is served first.") {
+		t.Errorf("the restock returned %+v, want it to mention the waitlist", got)
+	}
+	if got := sku("set", "cap", "--sale-starts-at", "2999-01-01T00:00:00Z"); !strings.Contains(got.Stderr, "stockade sku clear-waitlist cap") {
+		t.Errorf("the new start returned %+v, want a warning that names the way to clear the waitlist", got)
 	}
 }

@@ -24,7 +24,7 @@ type Moment struct {
 	// large, or the cluster is being upgraded.
 	IsGroupUnlisted bool `json:"group_unlisted,omitzero"`
 	// SoldInTotal is the number of units of the selected SKU or group that were ever sold, including the shipped units.
-	// It excludes the units that were returned to stock.
+	// It excludes the units that were returned to the same SKU's stock.
 	SoldInTotal int64 `json:"sold_in_total"`
 	// State describes the state of the selected SKU's sale, for display.
 	State string `json:"state"`

@@ -32,19 +32,11 @@ type groupState struct {
 	// most one SKU.
 	isListed  bool
 	skus      []api.SKU // Sorted by name.
-	soldBySKU map[string]int64
+	soldUnits int64
 	flows     []api.Moved
 	// levelsBySecond has the results of this read and the earlier ones. Nodes sample only their busiest SKUs, so the
 	// samples alone do not add up to the group.
 	levelsBySecond map[int64][]api.BusySKU
-}
-
-// soldUnits returns the units that some SKUs of the group have sold in total.
-func (g *groupState) soldUnits(skus []api.SKU) (units int64) {
-	for i := range skus {
-		units += g.soldBySKU[skus[i].SKU]
-	}
-	return units
 }
 
 // groupReaders has a reader for each limit group that was shown recently.
@@ -121,7 +113,7 @@ func (g *groupReader) refreshNames(ctx context.Context, r GroupRouter) error {
 func (g *groupReader) refreshStock(ctx context.Context, r GroupRouter) error {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	state := groupState{isListed: g.hasAllNames, soldBySKU: make(map[string]int64), flows: []api.Moved{}}
+	state := groupState{isListed: g.hasAllNames, flows: []api.Moved{}}
 	var levels []api.BusySKU
 	err := r.ForEachStock(ctx, g.names, func(stock *router.Stock) {
 		sku := stock.Document()
@@ -129,7 +121,7 @@ func (g *groupReader) refreshStock(ctx context.Context, r GroupRouter) error {
 			return
 		}
 		state.skus = append(state.skus, sku)
-		state.soldBySKU[sku.SKU] = stock.SoldUnits()
+		state.soldUnits += stock.SoldUnits()
 		levels = append(levels, api.BusySKU{SKU: sku.SKU, Sums: sku.Sums})
 		if api.IsTracked(sku.Tracked) {
 			state.flows = addFlows(state.flows, stock)

@@ -59,7 +59,7 @@ func (agg *Aggregator) showProduct(ctx context.Context, r GroupRouter, selection
 		m.Name = group.skus[0].SKU
 		m.Group = group.skus
 		m.SKU = totalOfGroup(groupName, counted)
-		m.SoldInTotal = group.soldUnits(counted)
+		m.SoldInTotal = group.soldUnits
 		m.Flows = group.flows
 		m.Seconds = secondsWithGroupStock(counted, sampled.seconds, group.levelsBySecond)
 	case m.SKU != nil: // The selected SKU is the product.

@@ -157,6 +157,9 @@ func (im *Import) applyPutAndRestock(ctx context.Context, s *step, sku, key stri
 			s.Outcome = api.ImportSame
 			s.After = s.Before
 		}
+		if result.Replayed {
+			s.WaitlistEntries = 0
+		}
 	}
 	return nil
 }

@@ -147,5 +147,16 @@ func (b *browser) checkNamesSizesAndDurations() {
 	}
 	expect("product-name.js", `m.nameOfGroup('tee', [{sku: 'tee-S'}, {sku: 'tee-M'}])`, "tee")
 	expect("product-name.js", `m.nameOfGroup('tee-M-group', [{sku: 'tee-S'}, {sku: 'tee-M'}])`, "2 SKUs")
+	expect("product-name.js", `m.nameOfGroup('Summer tee', [{sku: 'S'}, {sku: 'M'}])`, "Summer tee")
+	expect("product-name.js", `m.nameOfGroup('mug', [{sku: 'mug'}, {sku: 'mug-xl'}])`, "mug")
+	for names, want := range map[string]string{
+		"The Hobbit|The Silmarillion":   "group",
+		"US 9|US 10":                    "group",
+		"Air Max 9|Air Max 10":          "Air Max",
+		"Runner (EU 41)|Runner (EU 42)": "Runner",
+		"Tee, black, S|Tee, white, XL":  "Tee",
+	} {
+		expect("product-name.js", fmt.Sprintf(`m.nameOfGroup('group', %q.split('|').map((name, i) => ({sku: 'sku-' + i, name})))`, names), want)
+	}
 	expect("ui.js", `[59, 60, 5400, 129601].map((seconds) => m.duration(1000 * seconds)).join()`, "59 s,1 min,1 h 30 min,1 day 12 h 1 s")
 }

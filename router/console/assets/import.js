@@ -19,6 +19,8 @@ const isFirstCount = (reason) => reason.code === 'shipping-unknown';
 const lacksCountTime = (reason) => reason.hint?.options.some(({name}) => name === 'counted_at');
 const isExistingSKU = (reason) => reason.code === 'sku-exists';
 
+const MEANING_ADVICE = 'Under “Import quantities as”, select an inventory count or a restock';
+
 // lacksMeaning reports whether a preview would change nothing, only because the user has not said what the quantities are.
 const lacksMeaning = (s) => s.created + s.changed === 0 && s.reasons.some(isExistingSKU);
 
@@ -66,7 +68,7 @@ export function importer(/** @type {() => void} */ done) {
 
   // askAboutQuantities returns the question about the meaning of the quantities, or about the time of their count.
   const askAboutQuantities = (s) => {
-    if (s && lacksMeaning(s)) return `These SKUs already exist. Under “Import quantities as”, select an inventory count or a restock, or select “${policy.textContent.trim()}”.`;
+    if (s && lacksMeaning(s)) return `These SKUs already exist. ${MEANING_ADVICE}, or select “${policy.textContent.trim()}”.`;
     if (!s?.reasons.some(lacksCountTime)) return '';
     return booked.hidden || form.elements.booked.checked ? 'Enter the time of the count.' : `Enter the time of the count, or select “${booked.textContent.trim()}”.`;
   };
@@ -116,6 +118,7 @@ export function importer(/** @type {() => void} */ done) {
     const doubts = read.questions.hasUnanswered();
     const unanswered = [askAboutShipments(s), askAboutQuantities(s), askAboutArrival(s)].find(Boolean);
     text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : ''));
+    if (!unanswered && s?.reasons.some(isExistingSKU)) fate.append(` Some SKUs already exist. ${MEANING_ADVICE} to import them too.`);
     fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
     // A count with a time is recorded even if it matches the stock, because it includes the movements before that time.
@@ -221,7 +224,7 @@ function goods(s, setMappings) {
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
     s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);
-  const isAsked = (reason) => isFirstCount(reason) || lacksCountTime(reason) || (lacksMeaning(s) && isExistingSKU(reason));
+  const isAsked = (reason) => isFirstCount(reason) || (lacksCountTime(reason) && s.changed + s.same === 0) || (lacksMeaning(s) && isExistingSKU(reason));
   const reasons = s.reasons.filter((reason) => !s.dry_run || !isAsked(reason)); // A preview asks about these rows instead.
   const shortfall = shortfallOf(s);
   const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code) && w !== shortfall), s.cannot_undo && {detail: s.cannot_undo}].filter(Boolean);

@@ -45,7 +45,8 @@ export function hero(title, actions = null) {
   const shortfall = el('p.shortfall.bad', {hidden: true});
   const [sold, waiting] = [el('b'), el('b')];
   const waitlist = el('li', {}, waiting, ' on the waitlist');
-  const totals = el('ul.legend.sale-totals', {}, el('li', {}, sold, ' sold in total'), waitlist);
+  const sales = el('li', {}, sold, ' sold in total');
+  const totals = el('ul.legend.sale-totals', {}, sales, waitlist);
   const element = el('section.hero', {}, el('div.title', {}, title, status.element, product),
     el('p.left-now', {}, number, el('span.beside', {}, unit, how)), actions, all.element, legend, totals, shortfall);
   return {element, update(sku, subtitle = productNameOf(sku)) {
@@ -59,7 +60,9 @@ export function hero(title, actions = null) {
     how.hidden = how.textContent === status.element.textContent;
     legend.hidden = Boolean(sku.components);
     totals.hidden = legend.hidden;
-    text(sold, count(live.moment.sold_in_total));
+    // A node of an earlier release does not send the total. A bundle's sales are those of its components.
+    sales.hidden = live.moment.sold_in_total === undefined || Boolean(live.moment.group?.some((member) => member.components));
+    text(sold, count(live.moment.sold_in_total ?? 0));
     text(waiting, count(sku.waiting ?? 0));
     waitlist.hidden = !sku.waiting;
     all.element.hidden = legend.hidden || !isTracked(sku);

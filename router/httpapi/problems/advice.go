@@ -33,7 +33,7 @@ func excessLinesAdvice(r *router.Rejection, o Origin) string {
 	case knowsLines && i < 0:
 		return "Use the SKUs listed in the reservation's lines. For a bundle, those are its components."
 	case o.ReturnFrom == api.FromShipped && (hasRequestedUnits || !knowsLines):
-		return "If you have not reported their shipment yet, report it first and then retry with a new Idempotency-Key."
+		return "If you have not reported their shipment yet, report it first and then retry."
 	}
 	return "Read the reservation, and correct the lines."
 }
@@ -41,11 +41,16 @@ func excessLinesAdvice(r *router.Rejection, o Origin) string {
 // unconfirmedAdvice returns the advice for a request that needs a confirmed reservation, or "" for the usual advice to
 // confirm it.
 func unconfirmedAdvice(r *router.Rejection, o Origin) string {
+	isCanceled := r.Reservation.Status == allocator.StatusCanceled
 	switch {
-	case r.Reservation.Status == allocator.StatusCanceled:
+	case isCanceled && (o.Op == "ship" || o.Op == "exchange"):
 		return "Its units were already released. Create a new reservation if the buyer still wants them."
+	case isCanceled:
+		return "Its units were already released, so there is nothing to do."
 	case o.Op == "exchange" && r.Reservation.Status == allocator.StatusReserved:
 		return "To modify an open reservation, use /change."
+	case o.Op == "exchange":
+		return "Create a new reservation for the units that the buyer wants."
 	}
 	return ""
 }

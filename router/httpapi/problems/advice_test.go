@@ -24,13 +24,14 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		origin       Origin
 		want, unwant string
 	}{
-		"a return before its shipment":   {excess("mug", 2), ofShipped, reportShipment, correctLines},
+		"a return before its shipment":   {excess("mug", 2), ofShipped, reportShipment, "new Idempotency-Key"},
 		"a return of more than was sold": {excess("mug", 3), ofShipped, correctLines, reportShipment},
 		"a return without a source":      {excess("mug", 3), Origin{Op: "return"}, correctLines, reportShipment},
 		"canceling shipped units":        {excess("mug", 2), ofUnshipped, correctLines, reportShipment},
 		"canceling a bundle":             {excess("mug-set", 1), ofUnshipped, useComponents, reportShipment},
 		"confirming too many units":      {excess("mug", 3), Origin{Op: "confirm"}, correctLines, "shipment"},
 		"shipping a canceled order":      {canceled, Origin{Op: "ship"}, "already released", "confirm the reservation"},
+		"returning a canceled order":     {canceled, ofUnshipped, "nothing to do", "new reservation"},
 		"exchanging a canceled order":    {canceled, Origin{Op: "exchange"}, "already released", "/change"},
 	} {
 		got := Describe(c.rejection, c.origin).Detail

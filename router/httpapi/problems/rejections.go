@@ -184,7 +184,7 @@ var rejectionDefinitions = []definition{
 			Status: http.StatusBadRequest,
 			Title:  "Lines exceed the reservation",
 			What:   "A line in the request has more units than the reservation, or names a SKU that is not in the reservation. A return of shipped units also gets this error if their shipment has not been reported yet.",
-			Do:     "Read the reservation and correct the lines. If you are returning shipped units, report their shipment first, and then retry the return with a new Idempotency-Key.",
+			Do:     "Read the reservation and correct the lines. If you are returning shipped units, report their shipment first, and then retry the return.",
 		},
 	},
 	{

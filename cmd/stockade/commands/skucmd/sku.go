@@ -18,6 +18,7 @@ import (
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/router/opening"
 )
 
 // NewCommand returns the "stockade sku" command with its subcommands.
@@ -137,12 +138,31 @@ func newSKURestockCommand() *cobra.Command {
 		if err != nil {
 			return cli.UsageErrorf(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
 		}
+		entries := readWaitlistEntries(cmd, args[0])
 		return cli.FetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/restock"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
-		}, withClusterSales(cmd, showSKU))
+		}, withClusterSales(cmd, func(w io.Writer, sku *api.SKU, sales clusterSales) {
+			showSKU(w, sku, sales)
+			if entries > 0 {
+				fmt.Fprintf(w, "\n%s\n", opening.DescribeServedFirst(entries))
+			}
+		}))
 	}
 	return cmd
+}
+
+// readWaitlistEntries returns the length of a SKU's waitlist before a restock, or 0 if the output will not show it. A failed
+// read never prevents the restock.
+func readWaitlistEntries(cmd *cobra.Command, sku string) int64 {
+	if cli.WantsJSON(cmd) {
+		return 0
+	}
+	current, err := cli.FetchJSON[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(sku, "")})
+	if err != nil {
+		return 0
+	}
+	return current.Waiting
 }
 
 const allowNegativeUsage = "accept a loss that exceeds the available stock, and record the excess as a shortfall"
