@@ -182,7 +182,7 @@ func checkWarningsAboutWaitlist(t *testing.T, dev addresses) {
 	}
 	sku("put", "cap", "--on-hand", "0").ExpectCodeAndStderr(t, exitOK)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPost, dev.HTTP, "/v1/waitlist", "cap", map[string]any{"sku": "cap", "quantity": 5, "buyer_id": "ann"})
-	await.Until(t, "the SKU shows its waitlist", func() bool { return strings.Contains(sku("show", "cap", "--json").Stdout, `"waiting":1`) })
+	await.Until(t, "the SKU shows its waitlist", func() bool { return strings.Contains(sku("get", "cap", "--json").Stdout, `"waiting":1`) })
 	if got := sku("restock", "cap", "1"); !strings.Contains(got.Stdout, "1 waitlist entry is served first.") {
 		t.Errorf("the restock returned %+v, want it to mention the waitlist", got)
 	}
