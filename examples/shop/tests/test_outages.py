@@ -88,8 +88,11 @@ class OutageTest(unittest.TestCase):
         sale.cluster = new
         self.assertEqual(sale.shop().ship(paid["id"])["reason"], "reservation-not-found")
 
+        def read_file(name: str) -> bytes:
+            return (old.path / name).read_bytes()
+
         statement = RESTORE_PAGE.read_text().split("```sql\n")[1].split("```")[0]
         with closing(sqlite3.connect(old.path / f"{sale.group}-shop.db")) as db, db:
-            db.create_function("readfile", 1, lambda name: (old.path / name).read_bytes())  # The sqlite3 command has it.
+            db.create_function("readfile", 1, read_file)  # The sqlite3 command has it.
             self.assertEqual(db.execute(statement).fetchall(), [(paid["order_id"],)])
         self.assertEqual(sale.shop().ship(paid["id"])["state"], "shipped")
