@@ -183,8 +183,11 @@ func checkWarningsAboutWaitlist(t *testing.T, dev addresses) {
 	sku("put", "cap", "--on-hand", "0").ExpectCodeAndStderr(t, exitOK)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPost, dev.HTTP, "/v1/waitlist", "cap", map[string]any{"sku": "cap", "quantity": 5, "buyer_id": "ann"})
 	await.Until(t, "the SKU shows its waitlist", func() bool { return strings.Contains(sku("get", "cap", "--json").Stdout, `"waiting":1`) })
-	if got := sku("restock", "cap", "1"); !strings.Contains(got.Stdout, "1 waitlist entry is served first.") {
-		t.Errorf("the restock returned %+v, want it to mention the waitlist", got)
+	for _, isReplay := range []bool{false, true} {
+		got := sku("restock", "cap", "1", "--idempotency-key", "delivery")
+		if strings.Contains(got.Stdout, "1 waitlist entry is served first.") == isReplay {
+			t.Errorf("the restock returned %+v, want it to mention the waitlist unless it is a replay", got)
+		}
 	}
 	if got := sku("set", "cap", "--sale-starts-at", "2999-01-01T00:00:00Z"); !strings.Contains(got.Stderr, "stockade sku clear-waitlist cap") {
 		t.Errorf("the new start returned %+v, want a warning that names the way to clear the waitlist", got)

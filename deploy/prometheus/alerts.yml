@@ -77,7 +77,7 @@ groups:
         expr: |-
           (
             sum by (cluster, instance) (rate(haproxy_frontend_http_responses_total{proxy="selling",code="5xx"}[1m]))
-            - sum by (cluster, instance) (rate(haproxy_server_http_responses_total{proxy=~"routers|urgent|waiting|shared-waits",code="5xx"}[1m]))
+            - sum by (cluster, instance) (rate(haproxy_server_http_responses_total{proxy=~"routers|shared-waits|urgent|waiting",code="5xx"}[1m]))
           ) / clamp_min(sum by (cluster, instance) (rate(haproxy_frontend_http_responses_total{proxy="selling"}[1m])), 1) > 0.05
           or (
             sum by (cluster, instance) (haproxy_backend_active_servers{proxy="routers"}) == 0

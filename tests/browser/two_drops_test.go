@@ -149,7 +149,10 @@ func (b *browser) checkNamesSizesAndDurations() {
 	expect("product-name.js", `m.nameOfGroup('tee-M-group', [{sku: 'tee-S'}, {sku: 'tee-M'}])`, "2 SKUs")
 	expect("product-name.js", `m.nameOfGroup('Summer tee', [{sku: 'S'}, {sku: 'M'}])`, "Summer tee")
 	expect("product-name.js", `m.nameOfGroup('mug', [{sku: 'mug'}, {sku: 'mug-xl'}])`, "mug")
+	expect("product-name.js", `m.nameOfGroup('ridge-10-group', [{sku: 'ridge-10'}, {sku: 'ridge-10.5'}])`, "2 SKUs")
 	for names, want := range map[string]string{
+		"Tee Small|Tee X-Large":         "Tee",
+		"Jeans W32 L34|Jeans W33 L32":   "Jeans",
 		"The Hobbit|The Silmarillion":   "group",
 		"US 9|US 10":                    "group",
 		"Air Max 9|Air Max 10":          "Air Max",

@@ -8,7 +8,7 @@ import {units} from './ui.js';
 export const productNameOf = (/** @type {Member} */ sku) => (typeof sku.metadata?.name === 'string' ? sku.metadata.name : sku.name ?? '');
 
 const SIZE_UNIT = /^\(?(US|UK|EU|EUR|FR|JP|Size|Gr\.?)$/i;
-const ENDS_WITH_SIZE = /(^|[\s(/–-])(\d+([.,/]\d+)?|\d?X*[SML])\)?$/i;
+const HAS_SIZE = /\d|(^|[\s(/–-])(X*[SML]|(X+-?)?(Small|Medium|Large))($|[\s),/])/i;
 
 // sharedName returns the words with which all product names start. A size keeps its unit, as in "US 10".
 export function sharedName(/** @type {Member[]} */ members) {
@@ -23,9 +23,9 @@ export function sharedName(/** @type {Member[]} */ members) {
 // group's own name. It never returns the name of one size, because a button for all sizes would seem to affect only that one.
 export function nameOfGroup(/** @type {string} */ group, /** @type {Member[]} */ members) {
   const shared = sharedName(members);
-  const isOneProduct = members.map(productNameOf).every((name) => name === shared || ENDS_WITH_SIZE.test(name));
+  const isOneProduct = members.map(productNameOf).every((name) => name === shared || HAS_SIZE.test(name.slice(shared.length)));
   const asWords = (/** @type {string} */ name) => ` ${name.replace(/[\s_-]+/g, ' ')} `;
-  const sizes = members.filter(({sku}) => !members.every((other) => other.sku.startsWith(sku)));
+  const sizes = members.filter(({sku}) => !members.every((other) => asWords(other.sku).startsWith(asWords(sku))));
   const namesOneSize = (/** @type {string} */ name) => sizes.some(({sku}) => asWords(name).includes(asWords(sku)));
   return [isOneProduct ? shared : '', group].find((name) => name && !namesOneSize(name)) ?? units(members.length, 'SKU');
 }

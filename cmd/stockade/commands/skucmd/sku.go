@@ -142,6 +142,11 @@ func newSKURestockCommand() *cobra.Command {
 		return cli.FetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/restock"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
+			OnSuccess: func(header http.Header) {
+				if header.Get("Idempotent-Replayed") != "" { // The request has added no units.
+					entries = 0
+				}
+			},
 		}, withClusterSales(cmd, func(w io.Writer, sku *api.SKU, sales clusterSales) {
 			showSKU(w, sku, sales)
 			if entries > 0 {
