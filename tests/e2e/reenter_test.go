@@ -136,9 +136,11 @@ func (d *lostDrop) sell(t *testing.T) {
 	request := func(path, sku string) string {
 		buyers++
 		buyer := fmt.Sprint("buyer-", buyers)
-		if path == "/v1/reservations" {
-			waitForStatus("/v1/skus/"+sku+"/availability?buyer_id="+buyer, "status", string(api.SaleOn))
+		statusAtTurn := api.SaleOn
+		if path == "/v1/waitlist" { // A buyer needs a turn to join the waitlist too.
+			statusAtTurn = api.SaleSoldOut
 		}
+		waitForStatus("/v1/skus/"+sku+"/availability?buyer_id="+buyer, "status", string(statusAtTurn))
 		return d.post(t, path, buyer, map[string]any{"sku": sku, "quantity": 1, "buyer_id": buyer, "reference": fmt.Sprint("order-", buyers)}).ID
 	}
 	reserve := func(sku string) string { return request("/v1/reservations", sku) }
