@@ -23,8 +23,8 @@ const (
 	quickWrite = 10 * time.Millisecond
 	// frozen is the delay of a node that never responds.
 	frozen = time.Hour
-	// refuses is the delay of a node whose requests fail at once.
-	refuses = -1
+	// failsAtOnce is the delay of a node whose requests fail at once.
+	failsAtOnce = -1
 )
 
 // delayedNode takes a fixed time for each write.
@@ -37,7 +37,7 @@ type delayedNode struct {
 }
 
 func (n *delayedNode) CallSalesHistory(ctx context.Context, encoded []byte) ([]byte, error) {
-	if n.delay == refuses || !sleep.For(ctx, n.delay) {
+	if n.delay == failsAtOnce || !sleep.For(ctx, n.delay) {
 		return nil, errors.New("no response")
 	}
 	var q request
@@ -86,8 +86,8 @@ func TestAuditWriteWaitsForTwoNodes(t *testing.T) {
 		"a near deadline": {
 			[]time.Duration{5 * quickWrite, 5 * quickWrite}, quickWrite, quickWrite, 2, "late 1, one copy 0, lost 0",
 		},
-		"two nodes are down":   {[]time.Duration{quickWrite, refuses, refuses}, time.Minute, quickWrite, 1, "late 0, one copy 1, lost 0"},
-		"all nodes are down":   {[]time.Duration{refuses, refuses, refuses}, time.Minute, 0, 0, "late 0, one copy 0, lost 1"},
+		"two nodes are down":   {[]time.Duration{quickWrite, failsAtOnce, failsAtOnce}, time.Minute, quickWrite, 1, "late 0, one copy 1, lost 0"},
+		"all nodes are down":   {[]time.Duration{failsAtOnce, failsAtOnce, failsAtOnce}, time.Minute, 0, 0, "late 0, one copy 0, lost 1"},
 		"all nodes are frozen": {[]time.Duration{frozen, frozen}, time.Minute, time.Second, 0, "late 1, one copy 0, lost 1"},
 	} {
 		t.Run(name, func(t *testing.T) {

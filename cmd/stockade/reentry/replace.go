@@ -83,7 +83,12 @@ func (r *run) countEnteredTogether(orders []*order) int {
 	lines := 0
 	for i, o := range orders {
 		lines += len(o.Lines)
-		if i > 0 && (r.hasSeveralShards || i == maxBatchItems || lines > maxBatchLines || orders[i-1].lines(returnedUnits) != nil) {
+		if i == 0 {
+			continue
+		}
+		isBatchFull := i == maxBatchItems || lines > maxBatchLines
+		followsReturn := orders[i-1].lines(returnedUnits) != nil
+		if r.hasSeveralShards || isBatchFull || followsReturn {
 			return i
 		}
 	}

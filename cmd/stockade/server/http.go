@@ -65,7 +65,7 @@ func newDataServer(l net.Listener, sec *portSecurity, isNode bool) *httpServer {
 	server.HTTP2.MaxConcurrentStreams = maxDataHTTP2Streams
 	const name = "http"
 	// A load balancer without health checks would prefer a starting router, because its 503 comes at once. It can resend a POST
-	// request only after a failed handshake. A node keeps its 503, which tells the clients that have discovered it why it waits.
+	// request only after a failed handshake. A node keeps its 503, which reports that it is starting.
 	isOpen := func() bool { return isNode || g.isOpen() }
 	secure := func(l net.Listener) net.Listener { return sec.wrapHTTPListener(name, l, isOpen) }
 	return &httpServer{

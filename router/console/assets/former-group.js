@@ -17,7 +17,7 @@ export function formerGroupList() {
   return {
     element,
 
-    // remember also keeps the earlier SKUs, because the SKUs of a group leave it one after the other.
+    // remember also keeps the earlier SKUs, because the SKUs of a group leave it sequentially.
     remember(/** @type {Member[]} */ members) {
       for (const member of members) seen.set(member.sku, member);
     },

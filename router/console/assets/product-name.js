@@ -25,6 +25,7 @@ export function nameOfGroup(/** @type {string} */ group, /** @type {Member[]} */
   const shared = sharedName(members);
   const isOneProduct = members.map(productNameOf).every((name) => name === shared || HAS_SIZE.test(name.slice(shared.length)));
   const asWords = (/** @type {string} */ name) => ` ${name.replace(/[\s_-]+/g, ' ')} `;
+  // A SKU with which all others start, such as "mug" beside "mug-xl", names the whole product.
   const sizes = members.filter(({sku}) => !members.every((other) => asWords(other.sku).startsWith(asWords(sku))));
   const namesOneSize = (/** @type {string} */ name) => sizes.some(({sku}) => asWords(name).includes(asWords(sku)));
   return [isOneProduct ? shared : '', group].find((name) => name && !namesOneSize(name)) ?? units(members.length, 'SKU');
