@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -53,6 +54,9 @@ func TestFieldsMatchAPITypes(t *testing.T) {
 	}
 }
 
+// statedDefault matches the sentence of a description that gives a fixed default.
+var statedDefault = regexp.MustCompile("The default is `?(\\w+)`?\\.")
+
 // TestFieldsMatchOpenAPI compares names, types, defaults and choices. Package input compares the ranges.
 func TestFieldsMatchOpenAPI(t *testing.T) {
 	text, err := os.ReadFile("../httpapi/openapi.json")
@@ -82,8 +86,9 @@ func TestFieldsMatchOpenAPI(t *testing.T) {
 				t.Errorf("%s.%s has the values %v, want %v", schema, f.Name, enum, f.ChoiceValues())
 			}
 			want := cmp.Or(f.Default, f.In(new(api.PatchSKURequest)).Interface())
-			if got, ok := property["default"]; ok && fmt.Sprint(got) != fmt.Sprint(want) {
-				t.Errorf("%s.%s has the default %v, want %v", schema, f.Name, got, want)
+			description, _ := property["description"].(string)
+			if stated := statedDefault.FindStringSubmatch(description); stated != nil && stated[1] != fmt.Sprint(want) {
+				t.Errorf("%s.%s has the default %v, want %v", schema, f.Name, stated[1], want)
 			}
 		}
 		for name := range resolve(properties) {

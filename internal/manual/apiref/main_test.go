@@ -96,7 +96,6 @@ func TestDescribeAddsOnlyWhatIsMissing(t *testing.T) {
 		{"Either `a` or `b`.", schema{Enum: []any{"a", "b"}}, ""},
 		{"Usually `a`.", schema{Enum: []any{"a", "b"}}, " Values: `a`, `b`."},
 		{"A code.", schema{Enum: []any{"a"}, EnumGuidePath: "errors.md"}, " See the [list of values](../errors.md)."},
-		{"A prefix.", schema{Default: []byte(`""`)}, ""},
 	} {
 		if got, want := r.describeWithConstraints(c.description, &c.schema), c.description+c.added; got != want {
 			t.Errorf("got %q, want %q", got, want)

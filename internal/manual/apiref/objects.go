@@ -83,12 +83,15 @@ func (r *renderer) describeType(sc *schema, required bool) string {
 // typeName returns the type of a schema in words. Named objects are links.
 func (r *renderer) typeName(sc *schema) string {
 	resolved := r.resolveSchema(sc)
+	var names []string
+	if len(resolved.AnyOf) > 0 {
+		for _, form := range resolved.AnyOf {
+			names = append(names, r.typeName(form))
+		}
+		return strings.Join(names, " or ")
+	}
 	if sc.Ref != "" && len(resolved.Properties) > 0 {
 		return r.objectLink(path.Base(sc.Ref))
-	}
-	var names []string
-	for _, alternative := range resolved.AnyOf {
-		names = append(names, r.typeName(alternative))
 	}
 	types, isList := resolved.Type.([]any)
 	if !isList && resolved.Type != nil {
@@ -109,7 +112,7 @@ func (r *renderer) typeName(sc *schema) string {
 	return strings.Join(names, " or ")
 }
 
-// describeWithConstraints extends a description with sentences on the schema's allowed values, bounds and default.
+// describeWithConstraints extends a description with sentences on the schema's allowed values and bounds.
 func (r *renderer) describeWithConstraints(description string, sc *schema) string {
 	sc = r.resolveSchema(sc)
 	text := r.linkReplacer.Replace(description) + describeEnumValues(description, sc)
@@ -119,9 +122,6 @@ func (r *renderer) describeWithConstraints(description string, sc *schema) strin
 	text += describeBounds(description, "Range", sc.Minimum, sc.Maximum)
 	text += describeBounds(description, "Length in bytes", sc.MinLength, sc.MaxLength)
 	text += describeBounds(description, "Number of items", sc.MinItems, sc.MaxItems)
-	if value := strings.Trim(string(sc.Default), `"`); value != "" {
-		text += fmt.Sprintf(" Default: `%s`.", value)
-	}
 	return text
 }
 

@@ -9,6 +9,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+
+	"stockade/internal/openapiext"
 )
 
 // spec is the part of an OpenAPI 3.1 document that the reference shows.
@@ -97,7 +99,6 @@ type schema struct {
 	AnyOf                []*schema
 	Enum                 []any
 	EnumGuidePath        string `json:"x-enum-guide"` // the path in the manual that explains a long enum
-	Default              jsontext.Value
 	Minimum, Maximum     *int64
 	MinLength, MaxLength *int64
 	MinItems, MaxItems   *int64
@@ -139,7 +140,7 @@ func readSpec(name string) (*spec, error) {
 		return nil, err
 	}
 	s := new(spec)
-	if err := json.Unmarshal(text, s, json.MatchCaseInsensitiveNames(true)); err != nil {
+	if err := json.Unmarshal(openapiext.Strict(text), s, json.MatchCaseInsensitiveNames(true)); err != nil {
 		return nil, fmt.Errorf("parse %s: %w", name, err)
 	}
 	return s, nil
@@ -186,15 +187,12 @@ func (s *spec) resolveParameter(p parameter) parameter {
 	return target
 }
 
-// resolveSchema follows a reference. A description or default beside the reference overrides the target's.
+// resolveSchema follows a reference. A description beside the reference overrides the target's.
 func (s *spec) resolveSchema(sc *schema) *schema {
 	if sc.Ref == "" {
 		return sc
 	}
 	target := *s.resolveSchema(s.Components.Schemas[path.Base(sc.Ref)])
 	target.Description = cmp.Or(sc.Description, target.Description)
-	if sc.Default != nil {
-		target.Default = sc.Default
-	}
 	return &target
 }

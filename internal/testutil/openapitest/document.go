@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"stockade/internal/openapiext"
 )
 
 // documentURL is the URL under which the document is registered with the schema compiler.
@@ -23,10 +25,10 @@ type Document struct {
 	schemas *jsonschema.Compiler
 }
 
-// Parse reads an OpenAPI document. It makes the object schemas strict, so that a response field that the document
-// does not list fails the check. Real clients must tolerate such fields.
+// Parse reads an OpenAPI document. It makes the schemas strict, so that a response fails the check if it has a field or
+// a value that the document does not list. Real clients must tolerate such fields and values.
 func Parse(text []byte) (*Document, error) {
-	v, err := jsonschema.UnmarshalJSON(bytes.NewReader(text))
+	v, err := jsonschema.UnmarshalJSON(bytes.NewReader(openapiext.Strict(text)))
 	if err != nil {
 		return nil, fmt.Errorf("parse the OpenAPI document: %w", err)
 	}

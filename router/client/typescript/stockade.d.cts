@@ -1538,7 +1538,10 @@ export interface FindReservationsRequest {
   buyer?: string | undefined
   /** Returns only reservations with this `reference`. */
   reference?: string | undefined
-  /** The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations. */
+  /**
+   * The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations. The default is
+   * 100.
+   */
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
@@ -1663,7 +1666,10 @@ export interface ListReservationsRequest {
   buyer?: string | undefined
   /** Returns only reservations that were created at least this many seconds ago. */
   older_than?: number | undefined
-  /** The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations. */
+  /**
+   * The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations. The default is
+   * 100.
+   */
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
@@ -1806,7 +1812,7 @@ export interface JoinWaitlistRequest {
   reference?: string | undefined
   /**
    * How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` and `max_hold_seconds` apply
-   * only to an offer that is made within 10 seconds of joining.
+   * only to an offer that is made within 10 seconds of joining. The default is 86,400.
    */
   ttl_seconds?: number | undefined
   /**
@@ -1839,7 +1845,7 @@ export interface AvailabilityRequest {
 export interface ListAvailabilityRequest {
   /** Returns only SKUs whose names start with this prefix. */
   prefix?: string | undefined
-  /** The maximum number of SKUs per page. */
+  /** The maximum number of SKUs per page. The default is 100. */
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
@@ -1909,7 +1915,7 @@ export interface EventsRequest {
 export interface ListSkusRequest {
   /** Returns only SKUs whose names start with this prefix. */
   prefix?: string | undefined
-  /** The maximum number of SKUs per page. */
+  /** The maximum number of SKUs per page. The default is 100. */
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
@@ -1969,20 +1975,23 @@ export interface PutSkuRequest {
    * and `short: 3`. Omit it to replace the policy of an existing SKU.
    */
   on_hand?: number | undefined
-  /** The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`. */
+  /** The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`. The default is 0. */
   safety_stock?: number | undefined
-  /** The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders. */
+  /**
+   * The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders. The
+   * default is 0.
+   */
   backorder_limit?: number | undefined
   /**
    * The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number. 0 disables the
-   * event.
+   * event. The default is 0.
    */
   low_at?: number | undefined
-  /** The maximum number of units of this SKU in one reservation. 0 means no limit. */
+  /** The maximum number of units of this SKU in one reservation. 0 means no limit. The default is 0. */
   max_per_reservation?: number | undefined
   /**
    * The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
-   * means no limit. The limit does not apply to requests without a `buyer_id`.
+   * means no limit. The limit does not apply to requests without a `buyer_id`. The default is 0.
    */
   max_per_buyer?: number | undefined
   /**
@@ -1997,7 +2006,7 @@ export interface PutSkuRequest {
   max_ttl_seconds?: number | undefined
   /**
    * What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
-   * `reject` always rejects the confirmation.
+   * `reject` always rejects the confirmation. The default is `retake`.
    */
   late_confirm?: 'retake' | 'reject' | undefined
   /** When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open immediately. */
@@ -2009,14 +2018,14 @@ export interface PutSkuRequest {
   sale_ends_at?: string | undefined
   /**
    * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs are watched,
-   * some series are missing or incomplete.
+   * some series are missing or incomplete. The default is `false`.
    */
   watch?: boolean | undefined
-  /** Whether reservations require a purchase token from `POST /v1/tokens`. */
+  /** Whether reservations require a purchase token from `POST /v1/tokens`. The default is `false`. */
   require_token?: boolean | undefined
   /**
    * Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from bypassing
-   * `max_per_buyer`.
+   * `max_per_buyer`. The default is `false`.
    */
   buyer_required?: boolean | undefined
   /**
@@ -2043,7 +2052,7 @@ export interface PutSkuRequest {
   limit_group?: string | undefined
   /**
    * The maximum total lifetime of a reservation in seconds, including all extensions. It counts from `created_at`, or
-   * from the offer of a waitlist. 0 means no limit.
+   * from the offer of a waitlist. 0 means no limit. The default is 0.
    */
   max_hold_seconds?: number | undefined
   /**
@@ -2241,7 +2250,8 @@ export interface AdjustRequest {
   happened_at?: string | undefined
   /**
    * Whether to accept a loss that exceeds the available stock. The excess becomes a shortfall (`short`), so the SKU
-   * stops selling until incoming or released units cover it. It has no effect if `delta` is positive.
+   * stops selling until incoming or released units cover it. It has no effect if `delta` is positive. The default is
+   * `false`.
    */
   allow_negative?: boolean | undefined
 }
@@ -2352,7 +2362,7 @@ export interface ChangeSkusRequest {
   list_rejected?: '' | '0' | '1' | 'false' | 'true' | undefined
   /**
    * Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess becomes a shortfall.
-   * Requires `delta`.
+   * Requires `delta`. The default is `false`.
    */
   allow_negative?: boolean | undefined
   /**
@@ -2448,7 +2458,7 @@ export interface ListSalesRequest {
   since?: string | undefined
   /** The end of the period. The default is now. */
   until?: string | undefined
-  /** The maximum number of SKUs per page. */
+  /** The maximum number of SKUs per page. The default is 100. */
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
@@ -2486,7 +2496,7 @@ export interface ListNotesRequest {
    * SKU or left it unchanged is omitted. An entry with `sku_uncertain` may not concern this SKU.
    */
   sku?: string | undefined
-  /** The maximum number of entries per page. */
+  /** The maximum number of entries per page. The default is 100. */
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined

@@ -162,7 +162,7 @@ func (api *spec) parseOperation(method, path string, object *operationObject) (o
 		}
 	}
 	if op.Response != nil {
-		required := api.requiredFields(op.Response)
+		required := api.resolve(op.Response).Required
 		op.ResponseFields = required[:min(len(required), maxIdentifyingResponseFields)]
 	}
 	if op.Stream {

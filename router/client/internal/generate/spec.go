@@ -7,6 +7,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"stockade/internal/openapiext"
 )
 
 // spec holds the parts of the OpenAPI document that the clients need. It is the data of every template, so the
@@ -49,7 +51,7 @@ func readSpec(path string) (*spec, error) {
 		return nil, err
 	}
 	api := new(spec)
-	if err := json.Unmarshal(text, api); err != nil {
+	if err := json.Unmarshal(openapiext.Strict(text), api); err != nil {
 		return nil, fmt.Errorf("parse %s: %w", path, err)
 	}
 	return api, nil
@@ -76,20 +78,6 @@ func (s *schema) Fields() []field {
 		fields = append(fields, field{Name: name, Doc: property.Description, Required: required, Schema: property})
 	}
 	return fields
-}
-
-// requiredFields returns the names of the fields that every variant of an object requires.
-func (api *spec) requiredFields(s *schema) []string {
-	object := api.resolve(s)
-	if len(object.AnyOf) == 0 {
-		return slices.Clone(object.Required)
-	}
-	common := api.requiredFields(object.AnyOf[0])
-	for _, variant := range object.AnyOf[1:] {
-		required := api.requiredFields(variant)
-		common = slices.DeleteFunc(common, func(name string) bool { return !slices.Contains(required, name) })
-	}
-	return common
 }
 
 // orderedMap is a JSON object that keeps the order of its keys.

@@ -57,10 +57,14 @@ type namedType struct {
 // maxInlineEnumValues is the size of the largest enumeration that is written in place instead of being declared.
 const maxInlineEnumValues = 10
 
-// isNamedType reports whether s refers to an object or to a large enumeration.
+// isNamedType reports whether s refers to an object or to a large enumeration. An object with several forms is written
+// as the union of those forms instead.
 func (api *spec) isNamedType(s *schema) bool {
 	resolved := api.resolve(s)
-	return s.Ref != "" && (len(resolved.Properties.keys) > 0 || len(resolved.Enum) > maxInlineEnumValues)
+	if s.Ref == "" || len(resolved.AnyOf) > 0 {
+		return false
+	}
+	return len(resolved.Properties.keys) > 0 || len(resolved.Enum) > maxInlineEnumValues
 }
 
 // Types returns the named types that the operations and their errors use, sorted by name.

@@ -214,7 +214,7 @@ class Stockade extends Client
      *     the `buyer_id` of the original request.
      * @param string|null $reference Returns only reservations with this `reference`.
      * @param int|null $limit The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249
-     *     reservations.
+     *     reservations. The default is 100.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @param string|null $key Returns only the reservation that was created with this idempotency key. If that request
      *     had a `buyer_id`, also set `buyer`.
@@ -509,7 +509,7 @@ class Stockade extends Client
      * @param string|null $buyer Returns only the reservations of this `buyer_id`.
      * @param int|null $older_than Returns only reservations that were created at least this many seconds ago.
      * @param int|null $limit The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249
-     *     reservations.
+     *     reservations. The default is 100.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @param string|null $key Returns only the reservation that was created with this idempotency key. If that request
      *     had a `buyer_id`, also set `buyer`.
@@ -813,7 +813,8 @@ class Stockade extends Client
      * @param string|null $reference Your own reference, such as an order number, up to 255 bytes. Stockade returns it
      *     unchanged.
      * @param int|null $ttl_seconds How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds`
-     *     and `max_hold_seconds` apply only to an offer that is made within 10 seconds of joining.
+     *     and `max_hold_seconds` apply only to an offer that is made within 10 seconds of joining. The default is
+     *     86,400.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @return Reservation
@@ -868,7 +869,7 @@ class Stockade extends Client
      * If the whole result fits on one page, `total` contains the sum over all SKUs.
      *
      * @param string|null $prefix Returns only SKUs whose names start with this prefix.
-     * @param int|null $limit The maximum number of SKUs per page.
+     * @param int|null $limit The maximum number of SKUs per page. The default is 100.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @param string|null $buyer_id Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's
      *     turn, and `status` is `not_open` until then. Without this parameter, the SKU is on sale from
@@ -1001,7 +1002,7 @@ class Stockade extends Client
      * the file and import it again. An export ignores `limit`, `cursor`, `with` and `top`.
      *
      * @param string|null $prefix Returns only SKUs whose names start with this prefix.
-     * @param int|null $limit The maximum number of SKUs per page.
+     * @param int|null $limit The maximum number of SKUs per page. The default is 100.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @param 'available' | 'total' | 'available,total'|null $with Adds optional fields to the response. `available`
      *     adds each SKU's available units, which requires a query to all shards. `total` adds the total number of
@@ -1093,30 +1094,33 @@ class Stockade extends Client
      * @param int|null $on_hand The initial stock of a new SKU. A negative number creates the SKU with a shortfall: `-3`
      *     reads back as `on_hand: 0` and `short: 3`. Omit it to replace the policy of an existing SKU.
      * @param int|null $safety_stock The number of units that are withheld from sale. For a new SKU, it must not exceed
-     *     `on_hand`.
+     *     `on_hand`. The default is 0.
      * @param int|null $backorder_limit The maximum number of units that can be reserved or sold beyond the stock on
-     *     hand. 0 disables backorders.
+     *     hand. 0 disables backorders. The default is 0.
      * @param int|null $low_at The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to
-     *     this number. 0 disables the event.
+     *     this number. 0 disables the event. The default is 0.
      * @param int|null $max_per_reservation The maximum number of units of this SKU in one reservation. 0 means no
-     *     limit.
+     *     limit. The default is 0.
      * @param int|null $max_per_buyer The per-buyer limit, in units. A buyer's open reservations, waitlist entries and
      *     purchases all count toward it. 0 means no limit. The limit does not apply to requests without a `buyer_id`.
+     *     The default is 0.
      * @param int|null $default_ttl_seconds The TTL of reservations that do not set `ttl_seconds`. It must not exceed
      *     `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
      * @param int|null $max_ttl_seconds The highest `ttl_seconds` that a request can set. It must not be less than
      *     `default_ttl_seconds`. The default is 2,592,000 (30 days).
      * @param 'retake' | 'reject'|null $late_confirm What happens when an expired reservation is confirmed. `retake`
-     *     sells the units if they are still available. `reject` always rejects the confirmation.
+     *     sells the units if they are still available. `reject` always rejects the confirmation. The default is
+     *     `retake`.
      * @param string|null $sale_starts_at When the sale opens. Earlier reservation requests are rejected. If not set,
      *     the sale is open immediately.
      * @param string|null $sale_ends_at When the sale ends. Reservation requests at or after this time are rejected. It
      *     must be later than `sale_starts_at`. If not set, the sale never ends.
      * @param bool|null $watch Whether the SKU has its own series in the `stockade_watched_units` metric. If more than
-     *     1,000 SKUs are watched, some series are missing or incomplete.
-     * @param bool|null $require_token Whether reservations require a purchase token from `POST /v1/tokens`.
+     *     1,000 SKUs are watched, some series are missing or incomplete. The default is `false`.
+     * @param bool|null $require_token Whether reservations require a purchase token from `POST /v1/tokens`. The default
+     *     is `false`.
      * @param bool|null $buyer_required Whether reservations require a `buyer_id`. Set this to prevent requests without
-     *     a buyer from bypassing `max_per_buyer`.
+     *     a buyer from bypassing `max_per_buyer`. The default is `false`.
      * @param list<Component>|null $components Defines this SKU as a bundle, and lists the SKUs and quantities in one
      *     bundle. A bundle has no stock of its own, and reserving it reserves its components. The components' per-buyer
      *     limits, TTLs and `late_confirm` policies apply.
@@ -1129,7 +1133,7 @@ class Stockade extends Client
      * @param string|null $limit_group The name of a group of SKUs that share one per-buyer limit, such as the sizes of
      *     a product. Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
      * @param int|null $max_hold_seconds The maximum total lifetime of a reservation in seconds, including all
-     *     extensions. It counts from `created_at`, or from the offer of a waitlist. 0 means no limit.
+     *     extensions. It counts from `created_at`, or from the offer of a waitlist. 0 means no limit. The default is 0.
      * @param bool|null $tracked Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never
      *     sells out, such as postage or a download. Limits and sale windows still apply. An untracked SKU cannot have
      *     stock, `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is
@@ -1382,7 +1386,7 @@ class Stockade extends Client
      * @param string|null $happened_at When the stock actually changed. The default is now.
      * @param bool|null $allow_negative Whether to accept a loss that exceeds the available stock. The excess becomes a
      *     shortfall (`short`), so the SKU stops selling until incoming or released units cover it. It has no effect if
-     *     `delta` is positive.
+     *     `delta` is positive. The default is `false`.
      * @return SKU | SKUVersion
      */
     public function adjust(
@@ -1590,7 +1594,7 @@ class Stockade extends Client
      * @param '' | '0' | '1' | 'false' | 'true'|null $list_rejected Set to `1` to get the rejected SKUs, each with its
      *     reason, in `rejected`.
      * @param bool|null $allow_negative Whether to accept a negative `delta` that exceeds the available stock of a SKU.
-     *     The excess becomes a shortfall. Requires `delta`.
+     *     The excess becomes a shortfall. Requires `delta`. The default is `false`.
      * @param bool|null $delete Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`.
      *     Selected bundles are deleted before their components. This action cannot be undone.
      * @param string|null $happened_at When the units of `delta` arrived or were lost, or when those of `sold_before`
@@ -1823,7 +1827,7 @@ class Stockade extends Client
      *
      * @param string|null $since The start of the period. The default is 24 hours before `until`.
      * @param string|null $until The end of the period. The default is now.
-     * @param int|null $limit The maximum number of SKUs per page.
+     * @param int|null $limit The maximum number of SKUs per page. The default is 100.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @param string|null $time_zone The IANA time zone of the times in an export, such as `Europe/Berlin`. The default
      *     is UTC.
@@ -1921,7 +1925,7 @@ class Stockade extends Client
      * @param string|null $sku Returns only the changes to this SKU, including imports and bulk changes of any size. A
      *     request that rejected the SKU or left it unchanged is omitted. An entry with `sku_uncertain` may not concern
      *     this SKU.
-     * @param int|null $limit The maximum number of entries per page.
+     * @param int|null $limit The maximum number of entries per page. The default is 100.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @param string|null $time_zone The IANA time zone of the times in an export, such as `Europe/Berlin`. The default
      *     is UTC.

@@ -1471,7 +1471,9 @@ class FindReservationsRequest(TypedDict):
     reference: NotRequired[str]
     """Returns only reservations with this `reference`."""
     limit: NotRequired[int]
-    """The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations."""
+    """The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations. The default is
+    100.
+    """
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
     key: NotRequired[str]
@@ -1596,7 +1598,9 @@ class ListReservationsOptions(TypedDict):
     older_than: NotRequired[int]
     """Returns only reservations that were created at least this many seconds ago."""
     limit: NotRequired[int]
-    """The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations."""
+    """The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations. The default is
+    100.
+    """
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
     key: NotRequired[str]
@@ -1748,7 +1752,7 @@ class JoinWaitlistRequest(TypedDict):
     """Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged."""
     ttl_seconds: NotRequired[int]
     """How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` and `max_hold_seconds` apply
-    only to an offer that is made within 10 seconds of joining.
+    only to an offer that is made within 10 seconds of joining. The default is 86,400.
     """
     key: NotRequired[str]
     """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
@@ -1780,7 +1784,7 @@ class ListAvailabilityRequest(TypedDict):
     prefix: NotRequired[str]
     """Returns only SKUs whose names start with this prefix."""
     limit: NotRequired[int]
-    """The maximum number of SKUs per page."""
+    """The maximum number of SKUs per page. The default is 100."""
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
     buyer_id: NotRequired[str]
@@ -1860,7 +1864,7 @@ class ListSkusRequest(TypedDict):
     prefix: NotRequired[str]
     """Returns only SKUs whose names start with this prefix."""
     limit: NotRequired[int]
-    """The maximum number of SKUs per page."""
+    """The maximum number of SKUs per page. The default is 100."""
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
     with_: NotRequired[Literal["available", "total", "available,total"]]
@@ -1910,18 +1914,21 @@ class PutSkuOptions(TypedDict):
     0` and `short: 3`. Omit it to replace the policy of an existing SKU.
     """
     safety_stock: NotRequired[int]
-    """The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`."""
+    """The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`. The default is 0.
+    """
     backorder_limit: NotRequired[int]
-    """The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders."""
+    """The maximum number of units that can be reserved or sold beyond the stock on hand. 0 disables backorders. The
+    default is 0.
+    """
     low_at: NotRequired[int]
     """The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number. 0 disables
-    the event.
+    the event. The default is 0.
     """
     max_per_reservation: NotRequired[int]
-    """The maximum number of units of this SKU in one reservation. 0 means no limit."""
+    """The maximum number of units of this SKU in one reservation. 0 means no limit. The default is 0."""
     max_per_buyer: NotRequired[int]
     """The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
-    means no limit. The limit does not apply to requests without a `buyer_id`.
+    means no limit. The limit does not apply to requests without a `buyer_id`. The default is 0.
     """
     default_ttl_seconds: NotRequired[int]
     """The TTL of reservations that do not set `ttl_seconds`. It must not exceed `max_ttl_seconds`. The default is 600,
@@ -1933,7 +1940,7 @@ class PutSkuOptions(TypedDict):
     """
     late_confirm: NotRequired[Literal["retake", "reject"]]
     """What happens when an expired reservation is confirmed. `retake` sells the units if they are still available.
-    `reject` always rejects the confirmation.
+    `reject` always rejects the confirmation. The default is `retake`.
     """
     sale_starts_at: NotRequired[str]
     """When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open immediately."""
@@ -1943,13 +1950,13 @@ class PutSkuOptions(TypedDict):
     """
     watch: NotRequired[bool]
     """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs are watched,
-    some series are missing or incomplete.
+    some series are missing or incomplete. The default is `false`.
     """
     require_token: NotRequired[bool]
-    """Whether reservations require a purchase token from `POST /v1/tokens`."""
+    """Whether reservations require a purchase token from `POST /v1/tokens`. The default is `false`."""
     buyer_required: NotRequired[bool]
     """Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from bypassing
-    `max_per_buyer`.
+    `max_per_buyer`. The default is `false`.
     """
     components: NotRequired[list[Component]]
     """Defines this SKU as a bundle, and lists the SKUs and quantities in one bundle. A bundle has no stock of its own,
@@ -1971,7 +1978,7 @@ class PutSkuOptions(TypedDict):
     """
     max_hold_seconds: NotRequired[int]
     """The maximum total lifetime of a reservation in seconds, including all extensions. It counts from `created_at`, or
-    from the offer of a waitlist. 0 means no limit.
+    from the offer of a waitlist. 0 means no limit. The default is 0.
     """
     tracked: NotRequired[bool]
     """Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never sells out, such as postage
@@ -2160,7 +2167,8 @@ class AdjustOptions(TypedDict):
     """When the stock actually changed. The default is now."""
     allow_negative: NotRequired[bool]
     """Whether to accept a loss that exceeds the available stock. The excess becomes a shortfall (`short`), so the SKU
-    stops selling until incoming or released units cover it. It has no effect if `delta` is positive.
+    stops selling until incoming or released units cover it. It has no effect if `delta` is positive. The default is
+    `false`.
     """
 
 
@@ -2272,7 +2280,7 @@ class ChangeSkusRequest(TypedDict):
     """Set to `1` to get the rejected SKUs, each with its reason, in `rejected`."""
     allow_negative: NotRequired[bool]
     """Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess becomes a shortfall.
-    Requires `delta`.
+    Requires `delta`. The default is `false`.
     """
     delete: NotRequired[bool]
     """Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles are deleted
@@ -2371,7 +2379,7 @@ class ListSalesRequest(TypedDict):
     until: NotRequired[str]
     """The end of the period. The default is now."""
     limit: NotRequired[int]
-    """The maximum number of SKUs per page."""
+    """The maximum number of SKUs per page. The default is 100."""
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
     time_zone: NotRequired[str]
@@ -2409,7 +2417,7 @@ class ListNotesRequest(TypedDict):
     SKU or left it unchanged is omitted. An entry with `sku_uncertain` may not concern this SKU.
     """
     limit: NotRequired[int]
-    """The maximum number of entries per page."""
+    """The maximum number of entries per page. The default is 100."""
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
     time_zone: NotRequired[str]
@@ -2498,7 +2506,8 @@ class Stockade(Client):
             buyer: Returns only the reservations of this `buyer_id`. When you search by `key`, set this to the
                 `buyer_id` of the original request.
             reference: Returns only reservations with this `reference`.
-            limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations.
+            limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations. The
+                default is 100.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
@@ -2728,7 +2737,8 @@ class Stockade(Client):
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             buyer: Returns only the reservations of this `buyer_id`.
             older_than: Returns only reservations that were created at least this many seconds ago.
-            limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations.
+            limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations. The
+                default is 100.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
@@ -2968,7 +2978,8 @@ class Stockade(Client):
             buyer_id: Your identifier for the buyer, up to 128 bytes.
             reference: Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
             ttl_seconds: How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` and
-                `max_hold_seconds` apply only to an offer that is made within 10 seconds of joining.
+                `max_hold_seconds` apply only to an offer that is made within 10 seconds of joining. The default is
+                86,400.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -3007,7 +3018,7 @@ class Stockade(Client):
 
         Args:
             prefix: Returns only SKUs whose names start with this prefix.
-            limit: The maximum number of SKUs per page.
+            limit: The maximum number of SKUs per page. The default is 100.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             buyer_id: Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and
                 `status` is `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do
@@ -3113,7 +3124,7 @@ class Stockade(Client):
 
         Args:
             prefix: Returns only SKUs whose names start with this prefix.
-            limit: The maximum number of SKUs per page.
+            limit: The maximum number of SKUs per page. The default is 100.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             with_: Adds optional fields to the response. `available` adds each SKU's available units, which requires a
                 query to all shards. `total` adds the total number of matching SKUs.
@@ -3187,28 +3198,31 @@ class Stockade(Client):
             on_hand: The initial stock of a new SKU. A negative number creates the SKU with a shortfall: `-3` reads back
                 as `on_hand: 0` and `short: 3`. Omit it to replace the policy of an existing SKU.
             safety_stock: The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`.
+                The default is 0.
             backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
-                disables backorders.
+                disables backorders. The default is 0.
             low_at: The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number.
-                0 disables the event.
-            max_per_reservation: The maximum number of units of this SKU in one reservation. 0 means no limit.
+                0 disables the event. The default is 0.
+            max_per_reservation: The maximum number of units of this SKU in one reservation. 0 means no limit. The
+                default is 0.
             max_per_buyer: The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases
-                all count toward it. 0 means no limit. The limit does not apply to requests without a `buyer_id`.
+                all count toward it. 0 means no limit. The limit does not apply to requests without a `buyer_id`. The
+                default is 0.
             default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
                 `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
             max_ttl_seconds: The highest `ttl_seconds` that a request can set. It must not be less than
                 `default_ttl_seconds`. The default is 2,592,000 (30 days).
             late_confirm: What happens when an expired reservation is confirmed. `retake` sells the units if they are
-                still available. `reject` always rejects the confirmation.
+                still available. `reject` always rejects the confirmation. The default is `retake`.
             sale_starts_at: When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open
                 immediately.
             sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
                 than `sale_starts_at`. If not set, the sale never ends.
             watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs
-                are watched, some series are missing or incomplete.
-            require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
+                are watched, some series are missing or incomplete. The default is `false`.
+            require_token: Whether reservations require a purchase token from `POST /v1/tokens`. The default is `false`.
             buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
-                bypassing `max_per_buyer`.
+                bypassing `max_per_buyer`. The default is `false`.
             components: Defines this SKU as a bundle, and lists the SKUs and quantities in one bundle. A bundle has no
                 stock of its own, and reserving it reserves its components. The components' per-buyer limits, TTLs and
                 `late_confirm` policies apply.
@@ -3220,7 +3234,7 @@ class Stockade(Client):
             limit_group: The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product.
                 Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
             max_hold_seconds: The maximum total lifetime of a reservation in seconds, including all extensions. It
-                counts from `created_at`, or from the offer of a waitlist. 0 means no limit.
+                counts from `created_at`, or from the offer of a waitlist. 0 means no limit. The default is 0.
             tracked: Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never sells out,
                 such as postage or a download. Limits and sale windows still apply. An untracked SKU cannot have stock,
                 `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created.
@@ -3445,7 +3459,7 @@ class Stockade(Client):
             happened_at: When the stock actually changed. The default is now.
             allow_negative: Whether to accept a loss that exceeds the available stock. The excess becomes a shortfall
                 (`short`), so the SKU stops selling until incoming or released units cover it. It has no effect if
-                `delta` is positive.
+                `delta` is positive. The default is `false`.
         """
         return self._make(SingleCall(Route("POST", "/v1/skus/{sku}/adjust", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
@@ -3618,7 +3632,7 @@ class Stockade(Client):
                 client generates one for its own retries.
             list_rejected: Set to `1` to get the rejected SKUs, each with its reason, in `rejected`.
             allow_negative: Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess
-                becomes a shortfall. Requires `delta`.
+                becomes a shortfall. Requires `delta`. The default is `false`.
             delete: Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles
                 are deleted before their components. This action cannot be undone.
             happened_at: When the units of `delta` arrived or were lost, or when those of `sold_before` left the
@@ -3794,7 +3808,7 @@ class Stockade(Client):
         Args:
             since: The start of the period. The default is 24 hours before `until`.
             until: The end of the period. The default is now.
-            limit: The maximum number of SKUs per page.
+            limit: The maximum number of SKUs per page. The default is 100.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
@@ -3874,7 +3888,7 @@ class Stockade(Client):
             sku: Returns only the changes to this SKU, including imports and bulk changes of any size. A request that
                 rejected the SKU or left it unchanged is omitted. An entry with `sku_uncertain` may not concern this
                 SKU.
-            limit: The maximum number of entries per page.
+            limit: The maximum number of entries per page. The default is 100.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
@@ -3963,7 +3977,8 @@ class AsyncStockade(AsyncClient):
             buyer: Returns only the reservations of this `buyer_id`. When you search by `key`, set this to the
                 `buyer_id` of the original request.
             reference: Returns only reservations with this `reference`.
-            limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations.
+            limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations. The
+                default is 100.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
@@ -4193,7 +4208,8 @@ class AsyncStockade(AsyncClient):
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             buyer: Returns only the reservations of this `buyer_id`.
             older_than: Returns only reservations that were created at least this many seconds ago.
-            limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations.
+            limit: The page size. Values from 1 to 1,000 are accepted, but a page contains at most 249 reservations. The
+                default is 100.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
@@ -4433,7 +4449,8 @@ class AsyncStockade(AsyncClient):
             buyer_id: Your identifier for the buyer, up to 128 bytes.
             reference: Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
             ttl_seconds: How long the buyer has to confirm an offer, in seconds. The SKU's `max_ttl_seconds` and
-                `max_hold_seconds` apply only to an offer that is made within 10 seconds of joining.
+                `max_hold_seconds` apply only to an offer that is made within 10 seconds of joining. The default is
+                86,400.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
@@ -4472,7 +4489,7 @@ class AsyncStockade(AsyncClient):
 
         Args:
             prefix: Returns only SKUs whose names start with this prefix.
-            limit: The maximum number of SKUs per page.
+            limit: The maximum number of SKUs per page. The default is 100.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             buyer_id: Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and
                 `status` is `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do
@@ -4578,7 +4595,7 @@ class AsyncStockade(AsyncClient):
 
         Args:
             prefix: Returns only SKUs whose names start with this prefix.
-            limit: The maximum number of SKUs per page.
+            limit: The maximum number of SKUs per page. The default is 100.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             with_: Adds optional fields to the response. `available` adds each SKU's available units, which requires a
                 query to all shards. `total` adds the total number of matching SKUs.
@@ -4652,28 +4669,31 @@ class AsyncStockade(AsyncClient):
             on_hand: The initial stock of a new SKU. A negative number creates the SKU with a shortfall: `-3` reads back
                 as `on_hand: 0` and `short: 3`. Omit it to replace the policy of an existing SKU.
             safety_stock: The number of units that are withheld from sale. For a new SKU, it must not exceed `on_hand`.
+                The default is 0.
             backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
-                disables backorders.
+                disables backorders. The default is 0.
             low_at: The low-stock threshold. Stockade emits `sku.low` when `available + reserved` drops to this number.
-                0 disables the event.
-            max_per_reservation: The maximum number of units of this SKU in one reservation. 0 means no limit.
+                0 disables the event. The default is 0.
+            max_per_reservation: The maximum number of units of this SKU in one reservation. 0 means no limit. The
+                default is 0.
             max_per_buyer: The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases
-                all count toward it. 0 means no limit. The limit does not apply to requests without a `buyer_id`.
+                all count toward it. 0 means no limit. The limit does not apply to requests without a `buyer_id`. The
+                default is 0.
             default_ttl_seconds: The TTL of reservations that do not set `ttl_seconds`. It must not exceed
                 `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
             max_ttl_seconds: The highest `ttl_seconds` that a request can set. It must not be less than
                 `default_ttl_seconds`. The default is 2,592,000 (30 days).
             late_confirm: What happens when an expired reservation is confirmed. `retake` sells the units if they are
-                still available. `reject` always rejects the confirmation.
+                still available. `reject` always rejects the confirmation. The default is `retake`.
             sale_starts_at: When the sale opens. Earlier reservation requests are rejected. If not set, the sale is open
                 immediately.
             sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
                 than `sale_starts_at`. If not set, the sale never ends.
             watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs
-                are watched, some series are missing or incomplete.
-            require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
+                are watched, some series are missing or incomplete. The default is `false`.
+            require_token: Whether reservations require a purchase token from `POST /v1/tokens`. The default is `false`.
             buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
-                bypassing `max_per_buyer`.
+                bypassing `max_per_buyer`. The default is `false`.
             components: Defines this SKU as a bundle, and lists the SKUs and quantities in one bundle. A bundle has no
                 stock of its own, and reserving it reserves its components. The components' per-buyer limits, TTLs and
                 `late_confirm` policies apply.
@@ -4685,7 +4705,7 @@ class AsyncStockade(AsyncClient):
             limit_group: The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product.
                 Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
             max_hold_seconds: The maximum total lifetime of a reservation in seconds, including all extensions. It
-                counts from `created_at`, or from the offer of a waitlist. 0 means no limit.
+                counts from `created_at`, or from the offer of a waitlist. 0 means no limit. The default is 0.
             tracked: Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never sells out,
                 such as postage or a download. Limits and sale windows still apply. An untracked SKU cannot have stock,
                 `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created.
@@ -4910,7 +4930,7 @@ class AsyncStockade(AsyncClient):
             happened_at: When the stock actually changed. The default is now.
             allow_negative: Whether to accept a loss that exceeds the available stock. The excess becomes a shortfall
                 (`short`), so the SKU stops selling until incoming or released units cover it. It has no effect if
-                `delta` is positive.
+                `delta` is positive. The default is `false`.
         """
         return await self._make(SingleCall(Route("POST", "/v1/skus/{sku}/adjust", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
@@ -5083,7 +5103,7 @@ class AsyncStockade(AsyncClient):
                 client generates one for its own retries.
             list_rejected: Set to `1` to get the rejected SKUs, each with its reason, in `rejected`.
             allow_negative: Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess
-                becomes a shortfall. Requires `delta`.
+                becomes a shortfall. Requires `delta`. The default is `false`.
             delete: Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles
                 are deleted before their components. This action cannot be undone.
             happened_at: When the units of `delta` arrived or were lost, or when those of `sold_before` left the
@@ -5259,7 +5279,7 @@ class AsyncStockade(AsyncClient):
         Args:
             since: The start of the period. The default is 24 hours before `until`.
             until: The end of the period. The default is now.
-            limit: The maximum number of SKUs per page.
+            limit: The maximum number of SKUs per page. The default is 100.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
@@ -5339,7 +5359,7 @@ class AsyncStockade(AsyncClient):
             sku: Returns only the changes to this SKU, including imports and bulk changes of any size. A request that
                 rejected the SKU or left it unchanged is omitted. An entry with `sku_uncertain` may not concern this
                 SKU.
-            limit: The maximum number of entries per page.
+            limit: The maximum number of entries per page. The default is 100.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
