@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"errors"
 	"strings"
 
+	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/input"
@@ -72,6 +74,9 @@ func listBusiestSKUs(c *call, prefix string) error {
 			continue
 		}
 		stock, err := c.Router.Stock(c.ctx, busy.SKU, false)
+		if rejection, ok := errors.AsType[*router.Rejection](err); ok && rejection.Code == allocator.CodeSKUNotFound {
+			continue // The samples list a deleted SKU for a few more seconds.
+		}
 		if err != nil {
 			return err
 		}
