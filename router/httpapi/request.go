@@ -46,7 +46,7 @@ type request struct {
 }
 
 // readBody reads the whole body into c.body, and reports whether there is a body to decode. It records a validation
-// error if the body cannot be read, or if a required body is empty.
+// error if the body cannot be read, or if a required body is empty. An optional body that is null counts as empty.
 func (c *call) readBody() bool {
 	if c.r != nil && !c.receiveBody() { // Without c.r, ServeAsync has filled c.body.
 		return false
@@ -56,13 +56,18 @@ func (c *call) readBody() bool {
 		if c.route.body != bodyStockFile {
 			c.checkContentType()
 		}
-		return true
+		return c.route.body != bodyOptionalJSON || !isJSONNull(c.body.Bytes())
 	case c.route.body == bodyStockFile:
 		c.addBodyError("is empty")
 	case c.route.body != bodyOptionalJSON:
 		c.addBodyError("is empty, but must be a JSON object")
 	}
 	return false
+}
+
+// isJSONNull reports whether a body is the JSON value null. Generated clients send it in place of an omitted body.
+func isJSONNull(body []byte) bool {
+	return string(bytes.Trim(body, " \t\r\n")) == "null"
 }
 
 // addBodyError records a validation error for the body as a whole.

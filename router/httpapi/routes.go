@@ -72,7 +72,7 @@ type bodyKind uint8
 
 const (
 	bodyJSON         bodyKind = iota // One JSON object.
-	bodyOptionalJSON                 // One JSON object, or an empty body.
+	bodyOptionalJSON                 // One JSON object, null or an empty body.
 	bodyBatch                        // A large JSON object with a list of items.
 	bodyStockFile                    // A stock file in any supported format.
 )
