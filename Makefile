@@ -61,7 +61,7 @@ PARALLEL_TEST = $(TEST) -timeout 30m -p $$((2 * $(CORES)))
 .PHONY: help build test fmt lint check clean
 
 help: ## List the tasks
-	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 # This build uses the same flags as "go run", so it reuses the packages that "go run" has compiled.
 build: ## Build bin/stockade
@@ -274,11 +274,11 @@ manifests: ## Validate the Kubernetes manifests and the Grafana dashboards again
 	@cd deploy/grafana/schema && $(TEST) -count 1 ./...
 
 ##@ Longer tests
-.PHONY: long-tests sale shelf launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag test-java test-mysql
+.PHONY: long-tests sale shelf launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag test-oapi-codegen test-java test-mysql
 
 # The longest tests come last, so that most failures show early.
-LONG_TESTS = vulnerabilities test-mysql test-java test-nswag test-runtimes test-systemd test-kubernetes members failover shelf sale launch upgrades \
-	alerts aged model test-paused mutants sim fuzz chaos soak
+LONG_TESTS = vulnerabilities test-mysql test-java test-nswag test-oapi-codegen test-runtimes test-systemd test-kubernetes members failover \
+	shelf sale launch upgrades alerts aged model test-paused mutants sim fuzz chaos soak
 
 long-tests: ## Run all long tests with a random seed, and print a summary (several hours); ONLY="chaos soak" runs some of them
 	@ONLY='$(ONLY)' scripts/long-tests.sh $(LONG_TESTS)
@@ -359,6 +359,10 @@ test-nswag: ## Generate a C# client with NSwag, compile it and run a test sale (
 	@scripts/install.sh npm curl
 	@scripts/install.sh conda dotnet dotnet=10
 	@NSWAG=1 micromamba run --prefix '$(CURDIR)/bin/dotnet' $(TEST) -count 1 -run '^TestNSwagClient$$' -v ./tests/clients
+
+test-oapi-codegen: ## Generate a Go client with oapi-codegen, compile it and run the same test sale
+	@scripts/install.sh curl
+	@OAPI_CODEGEN=1 $(TEST) -count 1 -run '^TestOAPICodegenClient$$' -v ./tests/clients
 
 test-java: ## Compile the Java example, and run it through a leader kill, a rolling restart and a proxy's errors (2 minutes)
 	@scripts/install.sh java
