@@ -81,3 +81,15 @@ func TestMistypedDestination(t *testing.T) {
 		runCLI(t, "events", "--to", name, "--state", "unused").ExpectCodeAndStderr(t, exitUsage, "not allowed for other destinations")
 	}
 }
+
+// TestPrintedConfigIsNoDestination checks that the text which hides a secret is not taken for a file name or a token.
+func TestPrintedConfigIsNoDestination(t *testing.T) {
+	t.Chdir(t.TempDir())
+	node := httptest.NewServer(http.NotFoundHandler())
+	defer node.Close()
+	for name, secret := range map[string]string{"to": node.URL + "/?key=hunter2", "token": "hunter2"} {
+		printed := runCLI(t, "config", "print", "--target", node.URL, "--"+name, secret).Stdout
+		result := runCLI(t, "events", "--config", testfile.Write(t, "events.yaml", printed))
+		result.ExpectCodeAndStderr(t, exitUsage, "the setting "+name+` is "(not shown)"`)
+	}
+}

@@ -82,10 +82,14 @@ type EventStream = func(ctx context.Context, after string) iter.Seq2[api.Event, 
 
 // Exporter reads the events of a cluster and writes them to a Sink.
 type Exporter struct {
-	StreamEvents  EventStream
-	Sink          Sink
-	InitialCursor string // The cursor at which an empty destination starts.
-	Log           *slog.Logger
+	StreamEvents EventStream
+	Sink         Sink
+	// InitialCursor is the cursor at which an empty destination starts. Any other destination may move to the cluster
+	// that issued this cursor.
+	InitialCursor string
+	// Cluster reports whether a restore explains a position of another cluster. It is nil if the Sink checks that itself.
+	Cluster Cluster
+	Log     *slog.Logger
 
 	metrics metrics
 	lag     lagTracker
@@ -124,26 +128,36 @@ func (w *Exporter) openAndExport(ctx context.Context) (progressed bool, err erro
 	if after == "" {
 		after = w.InitialCursor
 	}
+	position := after // A stream can reconnect to another cluster long after its start.
 	for {
-		wrote, err := w.exportEvents(ctx, after)
-		progressed = progressed || wrote
+		written, err := w.exportEvents(ctx, after)
+		progressed = progressed || written != ""
+		position = cmp.Or(written, position)
 		if !progressed && after == w.InitialCursor && after != "" && errors.Is(err, client.Code("invalid-request")) {
 			return false, fmt.Errorf("%w: %w", errInvalidInitialCursor, err)
 		}
 		if !errors.Is(err, client.EventsCompacted) || after == client.Present {
 			return progressed, err
 		}
-		after = w.recordGap(err, after)
+		recovery := recoveryCursorOf(err)
+		if err := w.checkClusterChange(ctx, position, recovery); err != nil {
+			return progressed, err
+		}
+		after = w.recordGap(after, recovery)
 	}
+}
+
+// recoveryCursorOf returns the cursor with which the cluster offers to continue after a gap, or an empty string.
+func recoveryCursorOf(err error) string {
+	if rejection, ok := errors.AsType[*client.Error](err); ok {
+		return rejection.Problem.RecoveryCursor
+	}
+	return ""
 }
 
 // recordGap reports that the stream which started at after has ended at a gap. It returns the cursor at which the
 // export continues. The destination stores that cursor with the next write. Until then, each retry finds the gap again.
-func (w *Exporter) recordGap(err error, after string) string {
-	var recovery string
-	if rejection, ok := errors.AsType[*client.Error](err); ok {
-		recovery = rejection.Problem.RecoveryCursor
-	}
+func (w *Exporter) recordGap(after, recovery string) string {
 	next := recovery
 	action := "delivering the remaining events, and then a snapshot of the current state"
 	if recovery == "" || recovery == after { // A stream that has failed at the recovery cursor would fail there again.
@@ -179,8 +193,9 @@ func (w *Exporter) openWhenUnlocked(ctx context.Context) (after string, err erro
 	}
 }
 
-// exportEvents writes the events after a cursor until an error occurs. It reports whether any write succeeded.
-func (w *Exporter) exportEvents(ctx context.Context, after string) (progressed bool, err error) {
+// exportEvents writes the events after a cursor until an error occurs. It returns the cursor of the last successful
+// write, or an empty string if there was none.
+func (w *Exporter) exportEvents(ctx context.Context, after string) (written string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	buffer := newEventBuffer()
@@ -200,29 +215,32 @@ func (w *Exporter) exportEvents(ctx context.Context, after string) (progressed b
 	running := ctx
 	if background, ok := w.Sink.(backgroundSink); ok {
 		running = background.running()
-		// If the sink fails in the background, its writes may not have been stored.
-		defer func() { progressed = progressed && running.Err() == nil }()
+		defer func() {
+			if running.Err() != nil { // The sink has failed in the background, so its writes may not have been stored.
+				written = ""
+			}
+		}()
 	}
 	for {
 		var batch eventBatch
 		select {
 		case e, more := <-buffer.events:
 			if !more {
-				return progressed, readErr
+				return written, readErr
 			}
-			if !progressed {
+			if written == "" {
 				w.Log.Info("exporting events", "after", after)
 			}
 			batch = buffer.collectBatch(&e)
 		case <-running.Done():
-			return progressed, context.Cause(running)
+			return written, context.Cause(running)
 		}
 		w.lag.beginWrite(&batch)
 		result, err := w.Sink.Write(ctx, batch.events, batch.last.Cursor)
 		if err != nil {
-			return progressed, err
+			return written, err
 		}
-		progressed = true
+		written = batch.last.Cursor
 		w.lag.endWrite(&batch)
 		w.metrics.deliveredEvents.Add(int64(result.Delivered))
 	}

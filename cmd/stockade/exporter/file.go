@@ -32,9 +32,9 @@ type File struct {
 // FileLine is a line of a File.
 type FileLine struct {
 	api.Event
-	// PreviousCursor lets a reader prove that no line is missing. The first line of each write has the cursor of the line
-	// that was written before it, in whichever file. The first line of an export has the cursor at which the export
-	// started, or an empty text if that is unknown. Earlier releases omit the field.
+	// PreviousCursor lets a reader prove that no line is missing. It is the cursor of the line that was written before
+	// this one, in whichever file. The first line of an export has the cursor at which the export started, or an empty
+	// text if that is unknown. Earlier releases omit the field from most or all lines.
 	PreviousCursor *string `json:"previous_cursor,omitempty"`
 }
 
@@ -51,7 +51,9 @@ func (f *File) Open(context.Context) (after string, err error) {
 		return "", err
 	}
 	after = f.position.Cursor
-	if f.position.FileSize == 0 && after != "" && f.InitialCursor != "" && f.InitialCursor != after {
+	// A cursor of another cluster is not ignored, because it lets the file move to that cluster.
+	ignoresInitialCursor := after != "" && f.InitialCursor != "" && f.InitialCursor != after && !isOfAnotherCluster(after, f.InitialCursor)
+	if f.position.FileSize == 0 && ignoresInitialCursor {
 		f.Log.Warn("ignoring --after, which applies only to the first run; continuing at the stored cursor", "cursor_file", f.checkpointPath())
 	}
 	return after, nil
@@ -85,9 +87,11 @@ func (f *File) Write(_ context.Context, events []api.Event, after string) (Resul
 	lines := make([]FileLine, len(events))
 	for i := range events {
 		lines[i].Event = events[i]
-	}
-	if len(lines) > 0 && (isFirstWrite || f.position.Link != "") {
-		lines[0].PreviousCursor = new(f.position.Link)
+		if i > 0 {
+			lines[i].PreviousCursor = &events[i-1].Cursor
+		} else if isFirstWrite || f.position.Link != "" { // An earlier release may have stored no link.
+			lines[i].PreviousCursor = new(f.position.Link)
+		}
 	}
 	if err := appendEvents(f.output, lines); err != nil {
 		return Result{}, err

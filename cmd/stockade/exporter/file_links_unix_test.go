@@ -27,7 +27,7 @@ func describeLinks(t *testing.T, path string) string {
 	return strings.Join(parts, " ")
 }
 
-func TestFirstLineOfEachWriteNamesPreviousLine(t *testing.T) {
+func TestEachLineNamesPreviousLine(t *testing.T) {
 	rename := func(path string) error { return os.Rename(path, path+".1") }
 	truncate := func(path string) error { return os.Truncate(path, 0) }
 	for name, c := range map[string]struct {
@@ -35,13 +35,13 @@ func TestFirstLineOfEachWriteNamesPreviousLine(t *testing.T) {
 		restarts bool
 		want     string
 	}{
-		"nothing":                    {func(string) error { return nil }, false, ">c1 c2 c2>c3 c4"},
-		"a restart":                  {func(string) error { return nil }, true, ">c1 c2 c2>c3 c4"},
-		"a rename":                   {rename, false, "c2>c3 c4"},
-		"a rename and a restart":     {rename, true, "c2>c3 c4"},
-		"a truncation":               {truncate, false, "c2>c3 c4"},
-		"a truncation and a restart": {truncate, true, "c2>c3 c4"},
-		"a removal and a restart":    {os.Remove, true, "c2>c3 c4"},
+		"nothing":                    {func(string) error { return nil }, false, ">c1 c1>c2 c2>c3 c3>c4"},
+		"a restart":                  {func(string) error { return nil }, true, ">c1 c1>c2 c2>c3 c3>c4"},
+		"a rename":                   {rename, false, "c2>c3 c3>c4"},
+		"a rename and a restart":     {rename, true, "c2>c3 c3>c4"},
+		"a truncation":               {truncate, false, "c2>c3 c3>c4"},
+		"a truncation and a restart": {truncate, true, "c2>c3 c3>c4"},
+		"a removal and a restart":    {os.Remove, true, "c2>c3 c3>c4"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "events")

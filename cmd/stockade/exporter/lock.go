@@ -19,9 +19,11 @@ func lockFile(f *os.File) error {
 	return err
 }
 
+func lockPathOf(path string) string { return path + ".lock" }
+
 // acquireLockFile locks a file that stands for path. The lock stays in effect when path is replaced or renamed.
 func acquireLockFile(path string) (*os.File, error) {
-	f, err := os.OpenFile(path+".lock", os.O_RDWR|os.O_CREATE, atomicfile.FileMode)
+	f, err := os.OpenFile(lockPathOf(path), os.O_RDWR|os.O_CREATE, atomicfile.FileMode)
 	if err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ import (
 	"stockade/router/client"
 )
 
-// Cluster reads the state of the cluster whose events fill the PostgreSQL tables. It is safe for concurrent use.
+// Cluster reads the state of the cluster whose events are exported. It is safe for concurrent use.
 type Cluster interface {
 	// CreatedReservation reports whether this cluster created a reservation ID. Restoring a backup does not change
 	// the result.

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"stockade/internal/concurrent"
-	"stockade/router"
 	"stockade/router/api"
 )
 
@@ -55,12 +54,6 @@ type changedOrder struct {
 	// SoldSince is the earliest time at which the order can have been sold. It is nil if the order cannot be lost,
 	// because it was sold before the backup, or ended without a sale.
 	SoldSince *time.Time
-}
-
-// isOfAnotherCluster reports whether two cursors were issued by different clusters.
-func isOfAnotherCluster(stored, next string) bool {
-	a, b := router.DecodeEventCursor(stored), router.DecodeEventCursor(next)
-	return a != nil && b != nil && a.ClusterChecksum != b.ClusterChecksum
 }
 
 // correctAfterRestore sets the orders in the tables back to their state in the restored cluster. It returns an error if

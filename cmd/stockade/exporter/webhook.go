@@ -26,8 +26,9 @@ type Webhook struct {
 	// SecretsFile has one signing secret per line: the current one, and older ones that receivers may still use.
 	SecretsFile string
 	// Types lists the event types to deliver. If it is empty, all events are delivered.
-	Types []api.EventType
-	Log   *slog.Logger
+	Types         []api.EventType
+	InitialCursor string // The value of --after. A Webhook warns if a new state skips the earlier events.
+	Log           *slog.Logger
 
 	http          http.Client
 	stateLockFile *os.File
@@ -37,6 +38,8 @@ type Webhook struct {
 	// dispatcher is nil on standby. It remains after Close, because its events still count toward the lag.
 	dispatcher           atomic.Pointer[dispatcher]
 	delivered, abandoned atomic.Int64
+	// These fields keep the retries of Open from repeating a warning.
+	hasWarnedOfStart, hasWarnedOfURL bool
 }
 
 // Open implements Sink. It starts the deliveries, which run until Close.
@@ -51,6 +54,10 @@ func (h *Webhook) Open(ctx context.Context) (after string, err error) {
 	}
 	state, err := loadWebhookState(h.StateFile)
 	if err != nil {
+		return "", err
+	}
+	h.warnIfEarlierEventsAreSkipped(state.cursor)
+	if err := h.recordURL(); err != nil {
 		return "", err
 	}
 	if err := h.abandonExcludedTypes(&state); err != nil {
@@ -91,9 +98,11 @@ func (h *Webhook) abandonExcludedTypes(state *webhookState) error {
 }
 
 func (h *Webhook) lockState() (err error) {
-	// Saving the state would replace a device such as /dev/null.
-	if info, err := os.Stat(h.StateFile); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("state file %s is not a regular file", h.StateFile)
+	if info, err := os.Stat(h.StateFile); err == nil {
+		if !info.Mode().IsRegular() { // Saving the state would replace a device such as /dev/null.
+			return fmt.Errorf("state file %s is not a regular file", h.StateFile)
+		}
+		h.warnIfStateIsOfAnotherURL()
 	}
 	h.stateLockFile, err = acquireLockFile(h.StateFile)
 	if errors.Is(err, errDestinationLocked) {

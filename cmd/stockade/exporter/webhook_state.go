@@ -62,7 +62,7 @@ func checkStateFile(path string) error {
 	}
 	notStateFile := fmt.Errorf("%s is not a state file of a webhook exporter: set --state to the same file as for the exporter", path)
 	// Cursors are opaque, so only the files next to a state file distinguish it from other files of one line.
-	_, lockErr := os.Stat(path + ".lock")
+	_, lockErr := os.Stat(lockPathOf(path))
 	if !info.Mode().IsRegular() || lockErr != nil && abandonedFileOf(path).size() == 0 {
 		return notStateFile
 	}

@@ -56,6 +56,9 @@ Forwarding resumes where it stopped, even if the process was killed. If some eve
 are no longer retained by then, the command reports the gap, forwards the remaining
 events, and then forwards a snapshot of the current state.
 
+A destination belongs to one cluster, and follows it through a restore. If --target
+is an unrelated cluster, the command forwards nothing, and logs how to proceed.
+
 You can run several processes for the same destination. One forwards the events,
 and another takes over if that process exits.
 ` + cli.SettingsHelp,
@@ -110,6 +113,12 @@ func resemblesURL(destination string) bool {
 }
 
 func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
+	for _, name := range []string{"to", "token"} {
+		if s.Text(name) == settings.HiddenText {
+			return cli.UsageErrorf(cmd, `the setting %s is %q (%s), because "stockade config print" has hidden it: replace it with the real value`,
+				name, settings.HiddenText, s[name].Origin)
+		}
+	}
 	isWebhook := e.isWebhook()
 	switch {
 	case !isWebhook && !e.isPostgres() && resemblesURL(e.destination): // The error omits the value, which may contain a password.
@@ -141,17 +150,20 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	if e.destination == "" {
 		return e.printEvents(cmd, c)
 	}
-	w := &exporter.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, Log: log}
+	cluster := &exporter.APICluster{Client: c, HTTP: httpClient}
+	w := &exporter.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, Cluster: cluster, Log: log}
 	switch {
 	case isWebhook:
 		// A missing file is an error only at startup. Later, the file may be missing briefly while it is replaced.
 		if _, err := os.Stat(e.secretsFile); err != nil {
 			return cli.UsageErrorf(cmd, "--secrets: %v", err)
 		}
-		w.Sink = &exporter.Webhook{URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Types: types, Log: log}
+		w.Sink = &exporter.Webhook{
+			URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Types: types, InitialCursor: e.startCursor, Log: log,
+		}
 	case e.isPostgres():
-		cluster := &exporter.APICluster{Client: c, HTTP: httpClient}
 		w.Sink = &exporter.Postgres{URL: e.destination, Timeout: postgresTimeout, Cluster: cluster, Log: log}
+		w.Cluster = nil // The sink has a stricter check, which uses the stored reservations.
 		w.StreamEvents = exporter.LogReceiptProgress(c.Events, log)
 		if e.startCursor == "" {
 			w.InitialCursor = client.Present
@@ -180,18 +192,14 @@ func (e *eventsCommand) connect(
 			return nil, err
 		}
 	}
-	tlsConfig, err := s.ClientTLS() // It only selects https, because httpClient has its own certificates.
-	if err != nil {
-		return nil, err
-	}
-	token, err := s.Token()
+	tlsConfig, err := s.ClientTLS() // It only selects https, because httpClient has the certificates and the token.
 	if err != nil {
 		return nil, err
 	}
 	// A receiver that rejects a large event would block the later events of the same order.
 	truncate := e.isWebhook() && !e.wantsFullEvents
 	c, err = client.New(client.Config{
-		Nodes: e.targets, HTTP: httpClient, TLS: tlsConfig, Token: token, TruncateEvents: truncate,
+		Nodes: e.targets, HTTP: httpClient, TLS: tlsConfig, TruncateEvents: truncate,
 		ReservedStream: e.destination != "", IncludeReceipts: e.isPostgres(), SpoolDir: e.spoolDir(),
 		OnStreamError: exporter.LogReconnects(log),
 	})
