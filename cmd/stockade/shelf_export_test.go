@@ -134,23 +134,44 @@ func (e *shelfExporter) upgrade() {
 	e.start()
 }
 
-// damageFiles removes, cuts or repeats one or two files, and shuffles them.
+// damageFiles removes, shortens, repeats or takes a line from one or two files. It then cuts all files into pieces or not,
+// and shuffles them.
 func damageFiles(rnd *rand.Rand, files []string) []string {
 	files = slices.Clone(files)
 	for range 1 + rnd.IntN(2) {
 		i := rnd.IntN(len(files))
 		start := files[i][:rnd.IntN(len(files[i])+1)]
-		switch rnd.IntN(3) {
+		switch rnd.IntN(4) {
 		case 0:
 			files[i] = ""
 		case 1:
 			files[i] = start
+		case 2:
+			files[i] = withoutLine(files[i], strings.Count(start, "\n"))
 		default:
 			files = append(files, start)
 		}
 	}
+	if rnd.IntN(2) == 0 {
+		files = cutIntoPieces(rnd, files)
+	}
 	rnd.Shuffle(len(files), func(i, j int) { files[i], files[j] = files[j], files[i] })
 	return files
+}
+
+func withoutLine(content string, index int) string {
+	return strings.Join(slices.Delete(strings.SplitAfter(content, "\n"), index, index+1), "")
+}
+
+// cutIntoPieces cuts files between their lines, as a log shipper does.
+func cutIntoPieces(rnd *rand.Rand, files []string) (pieces []string) {
+	const maxLinesPerPiece = 30
+	for _, content := range files {
+		for lines := range slices.Chunk(slices.Collect(strings.Lines(content)), 1+rnd.IntN(maxLinesPerPiece)) {
+			pieces = append(pieces, strings.Join(lines, ""))
+		}
+	}
+	return pieces
 }
 
 // eventTimes returns the time of each complete line, by its event ID.

@@ -1,7 +1,8 @@
 package main
 
 // This part of the shelf test destroys the cluster, restores a backup, and re-enters the exporter's files. Its rules are:
-//   - With complete files, the command succeeds, and the stock equals the shelf. So it does after a count from the outage.
+//   - With complete files, whole or in pieces, the command succeeds, and the stock equals the shelf. So it does after a
+//     count from the outage.
 //   - With damaged files, the same holds, or the command fails, or the end that it reports precedes every lost event.
 
 import (
@@ -59,7 +60,10 @@ func TestShelfAfterRestore(t *testing.T) {
 			if result := d.checkDamagedFiles(slices.Delete(slices.Clone(d.files), secondToLast, secondToLast+1)); result.ExitCode != exitError {
 				t.Errorf("without a file in the middle, the command returned %+v, want exit code 1", result.Result)
 			}
-			d.checkCompleteFiles()
+			d.checkLostLine()
+			d.checkCompleteFiles(cutIntoPieces(rnd, d.files))
+			d.checkCompleteFiles(d.files)
+			d.checkCountFromOutage()
 			t.Log(d.tally["failed re-entries"], "re-entries failed, and", d.tally["early ends"], "reported an early end")
 		})
 	}
@@ -173,15 +177,28 @@ func (d *shelfDisaster) checkDamagedFiles(files []string) reentryResult {
 	return result
 }
 
-func (d *shelfDisaster) checkCompleteFiles() {
-	shop := d.shops[0]
-	result := d.restoreAndReenter(d.files)
+// checkLostLine removes one line of a file that the newest exporter has written, and that another file follows.
+func (d *shelfDisaster) checkLostLine() {
+	files := slices.Clone(d.files)
+	secondToLast := len(files) - 2
+	line := d.rnd.IntN(strings.Count(files[secondToLast], "\n"))
+	files[secondToLast] = withoutLine(files[secondToLast], line)
+	if result := d.checkDamagedFiles(files); result.ExitCode != exitError {
+		d.t.Errorf("without line %d of a file, the command returned %+v, want exit code 1", line+1, result.Result)
+	}
+}
+
+func (d *shelfDisaster) checkCompleteFiles(files []string) {
+	result := d.restoreAndReenter(files)
 	if result.ExitCode != exitOK || len(result.Unchecked) > 0 && !d.isMixed {
 		d.t.Fatalf("the files are complete, but the command returned %+v", result.Result)
 	}
 	d.compareAllShelves()
+}
 
-	// Staff have counted all shelves before the re-entry, and enter that count after it.
+// checkCountFromOutage lets staff count all shelves before the re-entry, and enter that count after it.
+func (d *shelfDisaster) checkCountFromOutage() {
+	shop := d.shops[0]
 	shop.now = d.now.Add(officeDuration)
 	shop.count(shop.products)
 	d.now = d.now.Add(shiftDuration)

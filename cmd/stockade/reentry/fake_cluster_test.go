@@ -88,7 +88,7 @@ func (c *fakeCluster) stock(sku string) api.SKU {
 			stock.Committed += r.unshipped[sku]
 		}
 	}
-	stock.Available = max(0, stock.OnHand-stock.Reserved-stock.Committed)
+	stock.Available = max(0, stock.OnHand-stock.Reserved-stock.Committed-stock.InTransit)
 	if !api.IsTracked(stock.Tracked) {
 		stock.Available = 1_000_000
 	}

@@ -2,8 +2,10 @@ package reentry
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
+	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/reentry/missing"
 	"stockade/router/api"
 )
@@ -54,6 +56,25 @@ func TestOnlyNeededReservationsAreCanceled(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestUnitsInTransitSpareReservations has a unit that reaches its shard only after the run has read the SKU's stock.
+func TestUnitsInTransitSpareReservations(t *testing.T) {
+	s := newScenario(map[string]int64{"tee": 2})
+	s.unpaid("cart", "tee")
+	s.order("a", "", one("tee"))
+	s.skus["tee"].InTransit = 1
+	wasRejected := false
+	s.intercept = func(r admin.Request, apply func() ([]byte, error)) ([]byte, error) {
+		response, err := apply()
+		wasRejected = wasRejected || strings.Contains(string(response), codeInsufficientStock)
+		if wasRejected && r.Path == skuPath("tee", "") {
+			s.skus["tee"].InTransit = 0
+		}
+		return response, err
+	}
+	s.mustApply(t)
+	expectLines(t, "the cluster", s.describe(), "cart: reserved", "new-a: confirmed", "tee: 2 on hand, paused=false")
 }
 
 func TestReservationPaidAfterPreviewIsNotCanceled(t *testing.T) {

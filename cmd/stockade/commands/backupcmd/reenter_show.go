@@ -13,7 +13,7 @@ import (
 	"stockade/router/api"
 )
 
-// maxPreviewedItems limits each list in the text of a preview. The JSON document has all items.
+// maxPreviewedItems limits a list in the text of a preview, and the gaps in that of a result. The JSON document has all items.
 const maxPreviewedItems = 10
 
 // gapWarning explains a missing.KindGap. A lost order that has not shipped leaves the stock on hand unchanged, so no
@@ -22,7 +22,7 @@ const gapWarning = "THE FILES HAVE A GAP, so any SKU may lack orders. A gap paus
 	"Run the command again with the missing files. If they are lost, add your own list of the orders of that period.\n" +
 	"Then repeat its pauses, policy changes and erasures from your own records, and count the SKUs whose stock changed."
 
-// sourceEnd says from where on the files of a re-entry know nothing, and which of them prove nothing.
+// sourceEnd says from where on the files of a re-entry know nothing, and which of them may lack lines unnoticed.
 type sourceEnd struct {
 	EndsAt           api.Time         `json:"source_ends_at,omitzero"`
 	TornLines        []missing.Origin `json:"incomplete_last_lines,omitempty"`
@@ -39,8 +39,8 @@ func (s sourceEnd) show(w io.Writer) {
 		fmt.Fprintf(w, "The incomplete last line %s is skipped.\n", onOneLine(origin.String()))
 	}
 	if len(s.Unchecked) > 0 {
-		fmt.Fprintf(w, "These files were not checked for gaps: %s.\n"+
-			"An earlier release wrote them, their first lines are missing, or the recovery's %s file is absent.\n"+
+		fmt.Fprintf(w, "These files were not fully checked for gaps: %s.\n"+
+			"An earlier release wrote them, or the recovery's %s file is absent.\n"+
 			"Make sure that you have passed complete copies of all files.\n", onOneLine(strings.Join(s.Unchecked, ", ")), missing.EndsSuffix)
 	}
 	if s.EndsAt != 0 {
@@ -59,9 +59,7 @@ func showGaps(w io.Writer, lines []missing.Listed) bool {
 	if len(gaps) > 0 {
 		fmt.Fprintln(w, gapWarning)
 	}
-	for i := range gaps {
-		fmt.Fprintf(w, "- %s\n", onOneLine(describeListedLine(&gaps[i])))
-	}
+	showFirstItems(w, gaps, describeListedLine)
 	return len(gaps) > 0
 }
 

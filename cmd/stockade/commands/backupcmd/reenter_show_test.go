@@ -1,6 +1,7 @@
 package backupcmd
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -64,5 +65,15 @@ func TestPreviewAndResultCountSameOrders(t *testing.T) {
 	}
 	if want := "an earlier run has applied:\n- 3 orders (2 with a new ID)\n"; !strings.Contains(result.String(), want) {
 		t.Errorf("the result is %q, want it to contain %q", result.String(), want)
+	}
+}
+
+// TestGapsAreShownInPart has a file that lacks many single lines.
+func TestGapsAreShownInPart(t *testing.T) {
+	gaps := slices.Repeat([]missing.Listed{{Kind: missing.KindGap}}, maxPreviewedItems+3)
+	var output strings.Builder
+	showGaps(&output, gaps)
+	if got := output.String(); strings.Count(got, "\n- ") != maxPreviewedItems+1 || !strings.Contains(got, "- 3 more") {
+		t.Errorf("the output is %q, want %d gaps and the number of the others", got, maxPreviewedItems)
 	}
 }

@@ -130,6 +130,15 @@ func TestReenterFailsUnlessComplete(t *testing.T) {
 	}
 }
 
+func TestPreviewSucceedsDespiteUnresolvedLine(t *testing.T) {
+	e := newErasureReentry(t, func(http.ResponseWriter, *http.Request) bool { return false })
+	e.list = testfile.Write(t, "counts.jsonl", `{"change":"count","sku":"tee","units":1}`)
+	terminal := new(fakeTerminal)
+	if err := e.run(t, terminal, "--dry-run"); err != nil || !strings.Contains(terminal.output.String(), "cannot re-enter 1 line") {
+		t.Errorf("the preview returned %v and printed %q, want it to succeed and to list the line", err, terminal.output.String())
+	}
+}
+
 // TestReenterNeedsClusterTime checks that the command cannot skip the comparison with the return window.
 func TestReenterNeedsClusterTime(t *testing.T) {
 	e := newErasureReentry(t, func(_ http.ResponseWriter, r *http.Request) bool {

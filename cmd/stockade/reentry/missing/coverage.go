@@ -12,9 +12,9 @@ import (
 )
 
 // This file proves that the sources are complete. Event positions have natural holes, so the events alone cannot. Instead,
-// the first line of each write of the exporter names the cursor of the previous line. The two cursors give a range of
-// positions in each shard, of which the file has all events. The ranges of all sources must then cover each shard from the
-// backup on. Repeated and overlapping lines do no harm.
+// each line of the exporter names the cursor of the previous line. The two cursors give a range of positions in each
+// shard, of which the file has all events. The ranges of all sources must then cover each shard from the backup on.
+// Repeated and overlapping lines do no harm.
 
 // chain is a part of a source that has no gap: consecutive lines of an event file, or the lists of "cluster recover".
 type chain struct {
@@ -24,7 +24,7 @@ type chain struct {
 	isLists     bool
 
 	// startsLinked is true if the first line names the line before it, or says that there is none. hasLink is true if any
-	// line does. The exporters of earlier releases do neither.
+	// line does. Earlier releases link no line, or only the first line of each write.
 	startsLinked, hasLink bool
 	// firstLink and firstCursor are the cursors before and after the first line. firstLink can be empty.
 	firstLink, firstCursor, lastCursor string
@@ -66,7 +66,7 @@ func (f *eventFile) extendChain(origin Origin, id EventID, e *api.Event, link *s
 	c.lastCursor = e.Cursor
 	if !f.backup.contains(id) {
 		c.hasMissingEvents = true
-		if !c.hasLink {
+		if link == nil {
 			f.noteUnchecked(origin.File)
 		}
 	}
@@ -84,8 +84,8 @@ func (c *collector) noteUnchecked(file string) {
 }
 
 // includeCursors extends the spans of an event file's chain to its first and last cursor, which also have the positions of
-// the quiet shards.
-func (c *collector) includeCursors(of *chain) {
+// the quiet shards. lastCursors has the last cursor of every chain.
+func (c *collector) includeCursors(of *chain, lastCursors map[string]bool) {
 	include := func(cursor *router.EventCursor, includesZero bool) {
 		if cursor == nil {
 			return
@@ -101,7 +101,7 @@ func (c *collector) includeCursors(of *chain) {
 	// After a restore, the link is a cursor of the previous cluster.
 	if link := router.DecodeEventCursor(of.firstLink); link != nil && link.ClusterChecksum == c.backup.cluster {
 		// The position is zero during a shard's first snapshot. Only the lines of that snapshot say what it covers.
-		hasLinkedLine := slices.ContainsFunc(c.chains, func(other *chain) bool { return other.lastCursor == of.firstLink })
+		hasLinkedLine := lastCursors[of.firstLink]
 		include(link, hasLinkedLine)
 	}
 }
@@ -114,9 +114,13 @@ type gap struct {
 
 // listGaps lists the positions after the backup that no source covers, although a source continues after them.
 func (c *collector) listGaps() {
+	lastCursors := make(map[string]bool, len(c.chains))
+	for _, each := range c.chains {
+		lastCursors[each.lastCursor] = true
+	}
 	for _, each := range c.chains {
 		if !each.isLists {
-			c.includeCursors(each)
+			c.includeCursors(each, lastCursors)
 		}
 	}
 	gaps := make(map[*chain]*gap) // By the chain that follows.
@@ -157,7 +161,9 @@ func (c *collector) findGaps(shard allocator.ShardID, gaps map[*chain]*gap) {
 			gaps[next] = g
 		}
 		mayHaveEvents = mayHaveEvents || next.hasMissingEvents
-		if covered.Before(s.to) {
+		// A quiet shard ends at the same position in several chains. The newest of them is next to the gap.
+		endsEquallyButLater := covered == s.to && furthest != nil && furthest.firstAt <= next.firstAt
+		if covered.Before(s.to) || endsEquallyButLater {
 			covered = s.to
 			furthest = next
 		}
@@ -178,7 +184,8 @@ func comparePositions(a, b events.Position) int {
 	return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.NumberInEntry, b.NumberInEntry))
 }
 
-// noteTime records that the sources have all changes of a shard before a time.
+// noteTime records that the sources have all changes of a shard before a time. An item of a shop's list proves no such
+// time, because the list can omit earlier orders.
 func (c *collector) noteTime(shard allocator.ShardID, at api.Time) {
 	c.shardEnds[shard] = max(c.shardEnds[shard], at)
 }

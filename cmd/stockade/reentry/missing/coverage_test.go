@@ -23,6 +23,7 @@ type export struct {
 	now      api.Time
 	link     string
 	isOld    bool // The exporter is of a release without links.
+	isSparse bool // The exporter is of the release that links only the first line of each write.
 	timeByID map[string]api.Time
 }
 
@@ -52,7 +53,7 @@ func (e *export) write(shards ...int) string {
 		e.next[shard] = index + 1
 		id := fmt.Sprintf("%s-%d-%d-0", clusterPrefix, shard, index)
 		line := map[string]any{"cursor": e.cursor(), "id": id, "type": "buyer.erased", "timestamp": e.now, "data": map[string]any{"buyer_id": id}}
-		if i == 0 && !e.isOld {
+		if !e.isOld && (i == 0 || !e.isSparse) {
 			line["previous_cursor"] = e.link
 		}
 		if index > backupIndex {
@@ -60,8 +61,8 @@ func (e *export) write(shards ...int) string {
 		}
 		encoded, _ := json.Marshal(line)
 		text.Write(append(encoded, '\n'))
+		e.link = e.cursor()
 	}
-	e.link = e.cursor()
 	return text.String()
 }
 
@@ -104,6 +105,10 @@ func firstLines(text string, n int) string {
 	return strings.Join(strings.SplitAfter(text, "\n")[:n], "")
 }
 
+func withoutLine(text string, index int) string {
+	return strings.Join(slices.Delete(strings.SplitAfter(text, "\n"), index, index+1), "")
+}
+
 func TestChainOfFiles(t *testing.T) {
 	e := newExport()
 	first, second, third := e.write(0, 1, 0, 1), e.write(0, 1)+e.write(0, 1), e.write(1, 0, 0)
@@ -121,7 +126,9 @@ func TestChainOfFiles(t *testing.T) {
 		"joined without the middle": {[]string{first + third}, "gap a:4..a:5 1..8; end 7"},
 		"a short middle":            {[]string{first, firstLines(second, 3), third}, "gap b:3..c:1 4..7; end 7"},
 		"a torn middle":             {[]string{first, torn, third}, "gap b:3..c:1 4..7; end 7"},
-		"without a first line":      {[]string{first, strings.TrimPrefix(second, firstLines(second, 1)), third}, "gap a:4..b:1 1..5; unchecked b; end 7"},
+		"without a first line":      {[]string{first, withoutLine(second, 0), third}, "gap a:4..b:1 1..5; end 7"},
+		"without a line of a write": {[]string{first, second, withoutLine(third, 1)}, "gap c:1..c:2 5..9; end 7"},
+		"in single lines":           {slices.Collect(strings.Lines(first + second + third)), "end 7"},
 	})
 }
 
@@ -139,6 +146,28 @@ func TestFilesOfEarlierReleases(t *testing.T) {
 		"a gap after the upgrade":    {[]string{first + second + third, newest}, "gap a:8..b:1 5..10; unchecked a; end 9"},
 		"a start after the backup":   {[]string{second + third}, "gap backup..a:1 0..4; unchecked a; end 5"},
 		"a gap that cannot be shown": {[]string{first, third}, "unchecked a,b; end 5"},
+	})
+}
+
+func TestFilesWithOneLinkPerWrite(t *testing.T) {
+	e := newExport()
+	e.isSparse = true
+	first, second, third := e.write(0, 1, 0, 1), e.write(0, 1, 0), e.write(1, 0)
+	e.isSparse = false
+	upgraded := e.write(0, 1)
+	newEmptyFixture(t, 2).expectCoverage(t, map[string]readCase{
+		"all files":                  {[]string{first, second, third, upgraded}, "unchecked a,b,c; end 8"},
+		"without the middle":         {[]string{first, third}, "gap a:4..b:1 1..7; unchecked a,b; end 6"},
+		"without a first line":       {[]string{first, withoutLine(second+third, 0)}, "gap a:4..b:1 1..5; unchecked a,b; end 6"},
+		"a gap that cannot be shown": {[]string{first, withoutLine(second, 1), third}, "unchecked a,b,c; end 6"},
+	})
+}
+
+func TestShopListDoesNotMoveEnd(t *testing.T) {
+	order := fmt.Sprintf(`{"id":"$new1","ended_at":%q,%s}`, api.Time(backupTime)+60_000, twoTees)
+	newFixture(t).expectCoverage(t, map[string]readCase{
+		"alone":       {[]string{order}, "end 0"},
+		"with events": {[]string{newExport().write(0, 0, 0), order}, "end 2"},
 	})
 }
 
@@ -228,11 +257,17 @@ func damageOneFile(rnd *rand.Rand, files []string) []string {
 	if rnd.IntN(2) == 0 {
 		start = start[:strings.LastIndex(start, "\n")+1]
 	}
-	switch rnd.IntN(3) {
+	switch rnd.IntN(5) {
 	case 0:
 		files[i] = ""
 	case 1:
 		files[i] = start
+	case 2:
+		files[i] = withoutLine(files[i], strings.Count(start, "\n"))
+	case 3:
+		piece := firstLines(files[i], strings.Count(start, "\n"))
+		files[i] = strings.TrimPrefix(files[i], piece)
+		files = append(files, piece)
 	default:
 		files = append(files, start)
 	}

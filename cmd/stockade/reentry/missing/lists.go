@@ -76,8 +76,7 @@ func (c *collector) addOrderItem(origin Origin, item *OrderItem) error {
 	if r.Status != "" && r.Status != api.StatusConfirmed {
 		return fmt.Errorf(`the order has the status %.20q: list only confirmed orders, and put canceled units in "returned"`, r.Status)
 	}
-	id, err := c.backup.parseReservationID(r.ID)
-	if err != nil {
+	if _, err := c.backup.parseReservationID(r.ID); err != nil {
 		return fmt.Errorf(`%w: use the ID that Stockade returned, or, if you never stored it and the backup lacks the order, `+
 			`list the order's units as a negative "adjust" (see docs/operations/restore.md#lists-of-missing-changes)`, err)
 	}
@@ -93,9 +92,6 @@ func (c *collector) addOrderItem(origin Origin, item *OrderItem) error {
 	}
 	if state.units, err = unitsOf(r); err != nil {
 		return err
-	}
-	if !state.isRecovered { // The lists of a recovery state their own end.
-		c.noteTime(id.Shard, r.EndedAt)
 	}
 	order.addTexts(origin, r)
 	return order.addListState(state)
