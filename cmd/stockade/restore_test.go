@@ -75,6 +75,11 @@ func TestRestoreWithStopSales(t *testing.T) {
 	if strings.Contains(got.Stdout, "Warning") {
 		t.Errorf("the command printed %q, want no warning about the router", got.Stdout)
 	}
+	for _, output := range []string{got.Stdout, runCLI(t, "cluster", "status").Stdout} {
+		if beforeResuming, _, _ := strings.Cut(output, "resume-sales"); !strings.Contains(beforeResuming, "stockade reenter") {
+			t.Errorf("the output is %q, want it to name reenter before resume-sales", output)
+		}
+	}
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, router.HTTP, "/v1/reservations/"+inBackup.ID, "", nil)
 	order := map[string]any{"sku": "shirt", "quantity": 1}
 	apitest.MustCall(t, http.StatusConflict, http.MethodPost, restored.HTTP, "/v1/reservations", "order-2", order)

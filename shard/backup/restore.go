@@ -406,7 +406,7 @@ func (r *restoreRun) stopSales() (*clusterconfig.Cluster, error) {
 	config, err := r.requestChange(clusterconfig.Change{
 		Op:        clusterconfig.StopOrResumeSales,
 		StopSales: true,
-		Sales:     clusterconfig.SalesState{Since: now, ChangedBy: "restore"},
+		Sales:     clusterconfig.SalesState{Since: now, ChangedBy: clusterconfig.ChangedByRestore},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("stop all sales: %w", err)

@@ -14,6 +14,7 @@ import (
 	"stockade/router/api"
 	"stockade/router/diagnose"
 	"stockade/router/httpapi/problems"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // The severity levels of a finding.
@@ -321,14 +322,19 @@ func checkClockSkew(o *observations) []Finding {
 		"the clock on node %s is %.1f s ahead of the clock on node %s", ahead, offset, behind).withRemedy("StockadeClockSkew", "timedatectl", ahead, behind)}
 }
 
-// checkSalesStopped reports that an operator has stopped all sales.
+// checkSalesStopped reports that an operator or a restore has stopped all sales.
 func checkSalesStopped(o *observations) []Finding {
 	if o.cluster.SalesStopped == nil {
 		return nil
 	}
-	f := newFinding(levelWarning, "Resume sales when the reason for the stop is resolved", "all sales are stopped")
+	advice, command := "Resume sales when the reason for the stop is resolved", "stockade cluster resume-sales"
+	if o.cluster.SalesStopped.By == clusterconfig.ChangedByRestore {
+		advice = "Re-enter the orders that the restored backup lacks before you resume sales, or their units can sell twice"
+		command = "stockade reenter BACKUP FILE..."
+	}
+	f := newFinding(levelWarning, advice, "all sales are stopped")
 	f.Since = o.cluster.SalesStopped.Since
-	return []Finding{f.withRemedy("StockadeSalesStopped", "stockade cluster resume-sales")}
+	return []Finding{f.withRemedy("StockadeSalesStopped", command)}
 }
 
 // summarizeDisks describes disks without problems. It mentions fsyncs only if all measured disks report them.

@@ -298,6 +298,16 @@ func TestChecks(t *testing.T) {
 }
 
 // TestChecksHaveDistinctNames checks that the name in a row of the output identifies its check.
+func TestRemedyForStoppedSales(t *testing.T) {
+	for by, want := range map[string]string{"token maria": "stockade cluster resume-sales", "restore": "stockade reenter BACKUP FILE..."} {
+		o := healthyObservations(t)
+		o.cluster.SalesStopped = &api.Sales{Stopped: true, By: by}
+		if found := checkSalesStopped(o); len(found) != 1 || found[0].Command != want {
+			t.Errorf("a stop by %s has the findings %+v, want the command %q", by, found, want)
+		}
+	}
+}
+
 func TestChecksHaveDistinctNames(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, c := range append(healthyObservations(t).clusterChecks(), machineChecks...) {

@@ -221,6 +221,9 @@ func (c *Cluster) withBackupSettings(change Change) *Cluster {
 	return next
 }
 
+// ChangedByRestore is the SalesState.ChangedBy of a stop that a restore has made.
+const ChangedByRestore = "restore"
+
 // SalesState records whether all sales are stopped, and when and by whom that was last changed.
 type SalesState struct {
 	Generation allocator.SalesGeneration `json:"turn"`
