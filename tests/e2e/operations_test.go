@@ -93,24 +93,18 @@ func operationsCommands(t *testing.T) []string {
 //
 // The test runs alone, because "stockade doctor" reports a node that responds slowly as a problem.
 func TestOperations(t *testing.T) {
-	o := &operator{
-		t:             t,
-		root:          t.TempDir(),
-		addressPrefix: clitest.RandomLoopbackPrefix(),
-		env:           append(os.Environ(), "PATH="+filepath.Dir(proctest.CurrentBinary(t))+":"+os.Getenv("PATH")),
-		services:      make(map[string]*proctest.Process),
-		storageURL:    startObjectStorage(t, "shop-backups").URL,
-	}
+	o := newOperator(t)
+	o.storageURL = startObjectStorage(t, "shop-backups").URL
 	// Older versions of rclone fail if this variable is set.
 	o.env = slices.DeleteFunc(o.env, func(v string) bool { return strings.HasPrefix(v, "AWS_CA_BUNDLE=") })
 	for _, line := range operationsCommands(t) {
 		o.runLine(line)
 	}
-	if len(o.services) != 6 || o.commandsRun < 12 {
-		t.Errorf("found %d services and %d other commands, want 6 and at least 12; have the pages changed?", len(o.services), o.commandsRun)
+	if len(o.services) != 7 || o.commandsRun < 12 {
+		t.Errorf("found %d services and %d other commands, want 7 and at least 12; have the pages changed?", len(o.services), o.commandsRun)
 	}
 	for _, p := range o.services {
-		if !p.IsRunning() { // The node was removed.
+		if !p.IsRunning() || p.ID == practiceSite.machine { // The node was removed, or is not part of the cluster.
 			continue
 		}
 		await.Eventually(t, p.ID+" has reloaded the single gossip key", func() error {
@@ -134,7 +128,19 @@ type operator struct {
 	env           []string // the environment of the operator's shell, which services do not inherit
 	machine       string   // the machine on which commands run
 	services      map[string]*proctest.Process
+	exporters     map[string]*proctest.Process // by the name of their instance
 	commandsRun   int
+}
+
+func newOperator(t *testing.T) *operator {
+	return &operator{
+		t:             t,
+		root:          t.TempDir(),
+		addressPrefix: clitest.RandomLoopbackPrefix(),
+		env:           append(os.Environ(), "PATH="+filepath.Dir(proctest.CurrentBinary(t))+":"+os.Getenv("PATH")),
+		services:      make(map[string]*proctest.Process),
+		exporters:     make(map[string]*proctest.Process),
+	}
 }
 
 func (o *operator) runLine(line string) {
@@ -146,6 +152,10 @@ func (o *operator) runLine(line string) {
 		o.startService(o.localize("stockade node --config /etc/stockade/node.yaml --data-dir /var/lib/stockade"))
 	case line == "systemctl enable --now stockade@router":
 		o.startService(o.localize("stockade router --config /etc/stockade/router.yaml"))
+	case strings.HasPrefix(line, "systemctl enable --now stockade-events@"):
+		_, name, _ := strings.Cut(line, "@")
+		o.startExporter(name, o.localize("/var/lib/stockade-events/"+name), "events --config /etc/stockade/events-"+name+".yaml")
+	case strings.HasPrefix(line, "chown -R stockade "): // The services run as the test's user.
 	case line == "systemctl start stockade-backup":
 		o.runBackupService()
 	case line == "systemctl daemon-reload": // runBackupService reads the unit's files on every run.
@@ -153,16 +163,22 @@ func (o *operator) runLine(line string) {
 		o.systemctl(strings.Fields(line)[1:])
 	default:
 		o.commandsRun++
-		cmd := exec.Command("sh", "-c", o.localize(readProfile+line))
-		cmd.Env = o.env
-		out, err := cmd.CombinedOutput()
+		out, err := o.runShell(line)
 		if err != nil { // An operator would not retry either.
 			o.t.Fatalf("the command %s failed: %v: %s", line, err, out)
 		}
-		if strings.Contains(string(out), "cannot confirm that router") {
+		if strings.Contains(out, "cannot confirm that router") {
 			o.t.Errorf("the command %s did not reach all routers: %s", line, out)
 		}
 	}
+}
+
+// runShell runs a command in a login shell of the current machine.
+func (o *operator) runShell(command string) (output string, err error) {
+	cmd := exec.Command("sh", "-c", o.localize(readProfile+command))
+	cmd.Env = o.env
+	out, err := cmd.CombinedOutput()
+	return string(out), err
 }
 
 // localize replaces the addresses and paths in a command. The machines share all files except the settings of
@@ -187,6 +203,15 @@ func (o *operator) startService(command string) {
 	p := &proctest.Process{ID: o.machine, Dir: filepath.Join(o.root, "at", o.machine), Args: strings.Fields(command)[1:]}
 	p.StartWithCleanup(o.t)
 	o.services[o.machine] = p
+}
+
+// startExporter runs an exporter in the background. Like systemd, it first creates the exporter's directory.
+func (o *operator) startExporter(name, dir, args string) {
+	o.t.Helper()
+	command := append([]string{proctest.CurrentBinary(o.t)}, strings.Fields(o.localize(args))...)
+	p := &proctest.Process{ID: name, Dir: dir, Command: command}
+	p.StartWithCleanup(o.t)
+	o.exporters[name] = p
 }
 
 // runBackupService runs the commands of the supplied backup unit, and of the file that the manual adds to it. Like systemd,
