@@ -164,6 +164,9 @@ func (q *request) parseParameters() {
 			q.addParamError(name, unknownParamDetail(q.route.queryParams))
 		case len(values) > 1:
 			q.addParamError(name, "must appear only once, but appears "+strconv.Itoa(len(values))+" times")
+		case q.route.method != http.MethodGet && input.IsSwitch(name) && hasBareName(q.head.RawQuery, name):
+			// The sender of ?dry_run means 1, but the parser reports an empty value, which means 0.
+			q.addParamError(name, "has no value: write "+name+"=1 or "+name+"=0")
 		default:
 			if name == "sku" || name == "prefix" {
 				values[0] = input.NormalizeSKU(values[0])
@@ -171,6 +174,16 @@ func (q *request) parseParameters() {
 			q.checkParam(name, values[0])
 		}
 	}
+}
+
+// hasBareName reports whether a query has a parameter without an equals sign.
+func hasBareName(rawQuery, name string) bool {
+	for pair := range strings.SplitSeq(rawQuery, "&") {
+		if unescaped, err := url.QueryUnescape(pair); err == nil && unescaped == name {
+			return true
+		}
+	}
+	return false
 }
 
 func (q *request) checkParam(name, value string) {

@@ -50,6 +50,7 @@ type constraint struct {
 	// The error if isValid fails. It follows the field's name in a sentence. For a list, it is added to the error for
 	// too many items.
 	errorDetail      string
+	isSwitch         bool   // The value is a boolean query parameter.
 	isBatch          bool   // Each item of the list is accepted or rejected individually.
 	isSKUName        bool   // The value is a SKU name or a prefix of one.
 	alternativeField string // Another field that may be given instead of this required one.
@@ -199,6 +200,9 @@ func CheckParameter(name, value string, format3SKUs bool) string {
 	return l.checkText(value, format3SKUs)
 }
 
+// IsSwitch reports whether a query parameter is boolean.
+func IsSwitch(name string) bool { return constraints[name].isSwitch }
+
 // checkText validates a string. It returns the error detail, or "" if the string is valid.
 func (l *constraint) checkText(text string, format3SKUs bool) string {
 	switch n := int64(len(text)); {
@@ -293,6 +297,7 @@ func isPageSize(s string) bool {
 
 // boolConstraint is the constraint for boolean query parameters.
 var boolConstraint = constraint{
+	isSwitch:    true,
 	isValid:     func(s string) bool { return slices.Contains([]string{"", "0", "1", "false", "true"}, s) },
 	errorDetail: "must be 1 or 0",
 }
