@@ -113,8 +113,12 @@ func (c *Client) Confirm(ctx context.Context, id string, lines ...api.Line) (*ap
 
 // ConfirmRevision is like [Client.Confirm], but fails with [PreconditionFailed] unless the reservation has
 // the given revision. Use it to sell exactly the cart that the buyer paid for. A reservation that was never
-// changed has revision 1. Revision 0 disables the check.
+// changed has revision 1, but its Revision field is 0, so pass max(r.Revision, 1). Revision 0 disables the check, and
+// logs a warning.
 func (c *Client) ConfirmRevision(ctx context.Context, id string, revision int64, lines ...api.Line) (*api.Reservation, error) {
+	if revision == 0 {
+		c.warnOnce(slipRevisionZero, api.ActionConfirm, id)
+	}
 	return c.performAction(ctx, api.Action{Op: api.ActionConfirm, ID: id, Revision: revision, Lines: lines})
 }
 
@@ -152,7 +156,7 @@ func (c *Client) Extend(ctx context.Context, id string, ttl time.Duration) (*api
 // one.
 //
 // If revision is not 0, the call fails with [PreconditionFailed] unless the reservation has that revision. A
-// reservation that was never changed has revision 1.
+// reservation that was never changed has revision 1, but its Revision field is 0, so pass max(r.Revision, 1).
 //
 // Other common error codes are [ReservationExpired], [ReservationCanceled], [ReservationConfirmed] and
 // [ReservationNotFound]. Adding units can fail with the codes of [Client.Reserve]. Changing the buyer can
@@ -202,8 +206,11 @@ func (c *Client) Return(ctx context.Context, key, id string, lines ...api.Line) 
 
 // ReturnFrom is like [Client.Return], but also sends the reservation's buyer ID. You normally do not need it,
 // because Stockade records which buyer's limit the units count toward. For the exception, see
-// docs/operations/upgrades.md.
+// docs/operations/upgrades.md. To select shipped or unshipped units, call [Client.ReturnAs] instead.
 func (c *Client) ReturnFrom(ctx context.Context, key, id, buyerID string, lines ...api.Line) (*api.Reservation, error) {
+	if source := api.ReturnFrom(buyerID); source == api.FromShipped || source == api.FromUnshipped {
+		c.warnOnce(slipSourceAsBuyer, api.ActionReturn, id)
+	}
 	if key == "" {
 		key = NewKey()
 	}
@@ -280,6 +287,7 @@ func (c *Client) CancelShipment(
 
 // performAction sends an action on a reservation, with retries.
 func (c *Client) performAction(ctx context.Context, a api.Action) (*api.Reservation, error) {
+	c.warnOfEmptyLines(&a)
 	k := c.newCall(ctx, classAction, string(a.Op), a.IdempotencyKey)
 	return sendBatchable[api.Reservation](k, c.lanes.actionBatches, (*actionWrite)(&a))
 }
