@@ -17,6 +17,14 @@ func TestJavaScriptQueues(t *testing.T) {
 	shell.Run("node queue.test.mjs", nil)
 }
 
+// TestJavaScriptArguments runs the tests of the forms in which the JavaScript client accepts arguments.
+func TestJavaScriptArguments(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "typescript")}
+	shell.Run("node arguments.test.mjs", nil)
+}
+
 // TestJavaScriptTransports runs the tests of the JavaScript client that need real connections.
 func TestJavaScriptTransports(t *testing.T) {
 	t.Parallel()

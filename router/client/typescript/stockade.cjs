@@ -31,6 +31,9 @@ const recoveryCheckPath = '/v1/skus/stockade-probe/availability?consistency=stro
  * @typedef {object} Operation An operation of the API, as openapi.json declares it.
  * @property {string} method
  * @property {string} path
+ * @property {string} [subject] The first parameter of the path, which a caller can pass before the options.
+ * @property {string[]} argumentNames
+ * @property {boolean} [isKeyed] Whether the operation takes an idempotency key.
  * @property {string[]} [query] The fields that go into the query of a request with a body.
  * @property {'read' | 'demand' | 'action' | 'internal'} requestClass
  * @property {string[] | null} fields The fields that identify a response or a batch's value, or null if there is no content.
@@ -161,12 +164,15 @@ class Client {
   /**
    * Makes a call, and returns the body of its response.
    *
-   * @type {<T>(operation: Operation, request: object) => Promise<T>}
+   * @type {<T>(operation: Operation, given: unknown[]) => Promise<T>}
    */
-  async send({ method, path, query, requestClass, fields }, request) {
+  async send(operation, given) {
+    const { method, path, query, requestClass, fields } = operation
+    const request = requestOf(operation, given)
     const item = this.#batcher && encodeItem(method, path, request)
     /** @type {ComposedRequest | undefined} */
     let composed = item ? undefined : compose(method, path, request, query)
+    if (item) validateRequest(request)
     const call = this.#startCall(requestClass, composed?.wait ?? 0, Object(request).signal)
     call.item = item
     if (method === 'GET') call.sharedURL = composed?.url // A GET request has only the client's own headers.
@@ -244,15 +250,15 @@ class Client {
    * @template Value
    * @param {Operation} operation
    * @param {Record<'itemsField' | 'resultField', string>} layout
-   * @param {object[]} given
-   * @param {AbortSignal} [signal]
+   * @param {unknown[]} given
    * @returns {Promise<api.BatchOutcome<Value>[]>}
    */
-  async sendBatch({ path, requestClass, fields }, { itemsField, resultField }, given, signal) {
-    /** @type {BatchItem[]} Retries must send the same items, even if the caller changes them meanwhile. */
-    const items = JSON.parse(JSON.stringify(given)).map(keyedItem)
+  async sendBatch(operation, { itemsField, resultField }, given) {
+    const { path, requestClass, fields } = operation
+    const options = requestOf(operation, given)
+    const items = itemsOf(options, itemsField) // Retries must send the same items, even if the caller changes them meanwhile.
     const wait = items.reduce((longest, item) => Math.max(longest, Number(item.wait_ms) || 0), 0)
-    const call = this.#startCall(requestClass, wait, signal)
+    const call = this.#startCall(requestClass, wait, Object(options).signal)
     /** @type {api.BatchOutcome<Value>[]} */
     const outcomes = []
     let pending = items.map((item, index) => ({ item, index }))
@@ -260,7 +266,7 @@ class Client {
       const sent = pending
       pending = []
       call.mayHaveTakenEffect = sent.some(({ index }) => outcomes[index]?.error?.unknown)
-      const request = compose('POST', path, { [itemsField]: sent.map(({ item }) => item) })
+      const request = distributeFields('POST', path, { [itemsField]: sent.map(({ item }) => item) })
       const answer = await this.#attemptInTurn(call, () => this.#attempt(call, 'POST', request, ['results']))
       if (answer.resendWithoutWait) {
         for (const { item } of sent) delete item.wait_ms
@@ -567,9 +573,13 @@ class Client {
   /**
    * Reads the event stream, and resumes from the last cursor when a node fails.
    *
-   * @type {(operation: Operation, request: api.EventsRequest) => AsyncGenerator<api.Event>}
+   * @type {(operation: Operation, given: unknown[]) => AsyncGenerator<api.Event>}
    */
-  async *follow({ method, path }, request) {
+  async *follow(operation, given) {
+    const { method, path } = operation
+    /** @type {api.EventsRequest} */
+    const request = requestOf(operation, given)
+    validateRequest(Object(request)) // Inside the loop, an invalid request would count as a failure of the node.
     let after = request.after
     let hasSeenSnapshot = false
     for (let failures = 0, began = false; ; failures++) {
@@ -610,7 +620,7 @@ class Client {
     } catch (error) {
       const { problem } = /** @type {api.StockadeError} */ (error)
       if (!problem?.errors?.some(({ parameter }) => parameter === 'full')) throw error
-      yield* this.#stream(node, compose(method, path, request).url)
+      yield* this.#stream(node, compose(method, path, { ...request }).url)
     }
   }
 
@@ -639,6 +649,158 @@ class Client {
       clearTimeout(timer)
     }
   }
+}
+
+// These functions turn the arguments of a method into a request. They throw rather than drop or change a value, because
+// a node reads a missing field as "all" or "unchecked", and null as a reset.
+
+/**
+ * Returns the fields of a call, with a generated idempotency key if the call needs one.
+ *
+ * @type {(operation: Operation, given: unknown[]) => Record<string, unknown>}
+ */
+function requestOf(operation, given) {
+  const { subject, argumentNames, isKeyed } = operation
+  const first = given[0]
+  const startsWithSubject = subject !== undefined && typeof first !== 'object'
+  const parameterCount = startsWithSubject ? 2 : 1
+  const used = isCalledWithIndex(operation, given) ? [first] : given
+  for (let index = parameterCount; index < used.length; index++) {
+    if (!isAbsent(used[index])) throw new TypeError(`unexpected argument ${index + 1}: pass all options in one object`)
+  }
+  const request = copyOptions(used[parameterCount - 1], argumentNames)
+  if (startsWithSubject) request[subject] = first
+  if (isAbsent(request.key)) request.key = isKeyed ? newKey() : undefined
+  return request
+}
+
+/**
+ * Reports whether a method is the callback of a function such as map, which also passes an index. Without the array that
+ * follows the index, a number after the ID or SKU of a write is more likely meant as a quantity.
+ *
+ * @type {(operation: Operation, given: unknown[]) => boolean}
+ */
+const isCalledWithIndex = ({ subject, requestClass }, given) =>
+  typeof given[1] === 'number' && (Array.isArray(given[2]) || subject === undefined || requestClass === 'read')
+
+/**
+ * Returns a copy of the options of a call. The methods of a class instance are not options, but its getters can be.
+ *
+ * @type {(options: unknown, argumentNames: string[]) => Record<string, unknown>}
+ */
+function copyOptions(options, argumentNames) {
+  /** @type {Record<string, unknown>} */
+  const copy = {}
+  if (isAbsent(options)) return copy
+  if (!isRecord(options)) throw new TypeError(`invalid options: expected an object, but got ${describeValue(options)}`)
+  if (isPlain(options)) return Object.assign(copy, options) // The spread syntax is several times slower on Node.js 20.
+  const ownFields = Object.keys(options).filter((name) => typeof options[name] !== 'function')
+  for (const name of [...ownFields, ...argumentNames]) copy[name] = options[name]
+  return copy
+}
+
+/**
+ * Returns a copy of the items of a batch, with a generated idempotency key where one is needed.
+ *
+ * @type {(request: Record<string, unknown>, itemsField: string) => BatchItem[]}
+ */
+function itemsOf(request, itemsField) {
+  const { [itemsField]: items, ...others } = JSON.parse(JSON.stringify({ ...request, signal: undefined }))
+  validateRequest(request)
+  const [unexpected] = Object.keys(others)
+  if (unexpected !== undefined) throw new TypeError(`unexpected option ${unexpected}: a batch has only ${itemsField}, and each item has its own fields`)
+  if (!Array.isArray(items) || !items.every(isRecord)) throw new TypeError(`invalid ${itemsField}: expected an array of objects`)
+  return items.map(keyedItem)
+}
+
+/** These actions are idempotent, and accept no key. */
+const keylessActions = ['confirm', 'cancel', 'extend']
+
+/** @type {(item: BatchItem) => BatchItem} */
+function keyedItem(item) {
+  const hasKey = item.idempotency_key || typeof item.idempotency_key === 'number'
+  if (!hasKey && !keylessActions.includes(item.op ?? '')) item.idempotency_key = newKey()
+  return item
+}
+
+/**
+ * Throws if JSON drops or changes a field of a request. Call it after JSON.stringify, which reports a circular structure.
+ *
+ * @type {(request: Record<string, unknown>) => void}
+ */
+function validateRequest(request) {
+  for (const name of Object.keys(request)) {
+    const value = request[name]
+    if (value !== undefined && name !== 'signal') validateValue(name, value)
+  }
+}
+
+/** @type {(name: string, value: unknown) => void} */
+function validateValue(name, value) {
+  if (typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value)) return
+  if (typeof Object(value).toJSON === 'function') {
+    if (!isAbsent(Object(value).toJSON())) return // An invalid date returns null.
+  } else if (Array.isArray(value)) {
+    for (const element of value) validateValue(name, element)
+    return
+  } else if (isRecord(value)) {
+    for (const field of Object.keys(value)) {
+      const member = value[field]
+      const isMethod = typeof member === 'function' && !isPlain(value)
+      if (member !== undefined && !isMethod) validateValue(field, member)
+    }
+    return
+  }
+  throw new TypeError(`invalid ${name}: JSON cannot express ${describeValue(value)}`)
+}
+
+/**
+ * Returns the text of a field that goes into the path, the query or a header.
+ *
+ * @type {(name: string, value: unknown) => string}
+ */
+function textOf(name, value) {
+  if (typeof value === 'number') return String(value)
+  if (typeof value !== 'string') throw new TypeError(`invalid ${name}: expected a string, but got ${describeValue(value)}`)
+  if (/\p{Surrogate}/u.test(value)) throw new TypeError(`invalid ${name}: the string is not valid Unicode`)
+  return value
+}
+
+/** @type {(value: unknown) => value is null | undefined} */
+const isAbsent = (value) => value === undefined || value === null
+
+/**
+ * Reports whether the properties of a value are its content. That excludes a promise, an array, a map and a date.
+ *
+ * @type {(value: unknown) => value is Record<string, unknown>}
+ */
+function isRecord(value) {
+  if (typeof value !== 'object' || value === null) return false
+  if (isPlain(value)) return true
+  const hasHiddenContent = 'then' in value || Symbol.iterator in value || Symbol.asyncIterator in value
+  return !hasHiddenContent && Object.prototype.toString.call(value) === '[object Object]'
+}
+
+/**
+ * Reports whether an object has no class. A test runner such as Jest has a second Object.prototype.
+ *
+ * @type {(value: object) => boolean}
+ */
+const isPlain = (value) => {
+  const prototype = Object.getPrototypeOf(value)
+  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null
+}
+
+/**
+ * Describes a value for an error message, without its content.
+ *
+ * @type {(value: unknown) => string}
+ */
+const describeValue = (value) => {
+  if (isAbsent(value) || typeof value === 'number' || typeof value === 'boolean') return String(value)
+  if (value instanceof Date && Number.isNaN(value.getTime())) return 'an invalid date'
+  if (typeof Object(value).then === 'function') return 'a promise, which needs await'
+  return `a value of type ${Object(value).constructor?.name ?? 'Object'}`
 }
 
 /** A node is neither preferred nor checked for recovery for this many milliseconds after a failed attempt. */
@@ -1860,333 +2022,380 @@ class SharedReads {
 }
 
 class Stockade extends Client {
-  /** @param {api.ReserveRequest & api.Abortable} request */
-  reserve(request) {
+  /** @param {unknown[]} given */
+  reserve(...given) {
+    const argumentNames = ['sku', 'quantity', 'lines', 'ttl_seconds', 'buyer_id', 'reference', 'wait_ms', 'key', 'at_least']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations', requestClass: 'demand', fields: ['id', 'status'] }
-    return this.send(operation, keyed(request))
+    const operation = { method: 'POST', path: '/v1/reservations', argumentNames, isKeyed: true, requestClass: 'demand', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.FindReservationsRequest} request */
-  findReservations(request = {}) {
+  /** @param {unknown[]} given */
+  findReservations(...given) {
+    const argumentNames = ['buyer', 'reference', 'limit', 'cursor', 'key', 'preorders', 'sku', 'ended', 'spelling']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/reservations', requestClass: 'read', fields: ['data', 'next_cursor'] }
-    return this.send(operation, request)
+    const operation = { method: 'GET', path: '/v1/reservations', argumentNames, requestClass: 'read', fields: ['data', 'next_cursor'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  getReservation(...request) {
+  /** @param {unknown[]} given */
+  getReservation(...given) {
+    const argumentNames = ['id']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/reservations/{id}', requestClass: 'read', fields: ['id', 'status'] }
-    return this.send(operation, about('id', request))
+    const operation = { method: 'GET', path: '/v1/reservations/{id}', subject: 'id', argumentNames, requestClass: 'read', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  extend(...request) {
+  /** @param {unknown[]} given */
+  extend(...given) {
+    const argumentNames = ['id', 'ttl_seconds', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/extend', requestClass: 'action', fields: ['id', 'status'] }
-    return this.send(operation, keyed(about('id', request)))
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/extend', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  change(...request) {
+  /** @param {unknown[]} given */
+  change(...given) {
+    const argumentNames = ['id', 'if_match', 'lines', 'buyer_id', 'reference', 'ttl_seconds', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/change', requestClass: 'action', fields: ['id', 'status'] }
-    return this.send(operation, keyed(about('id', request)))
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/change', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  confirm(...request) {
+  /** @param {unknown[]} given */
+  confirm(...given) {
+    const argumentNames = ['id', 'lines', 'key', 'if_match']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/confirm', requestClass: 'action', fields: ['id', 'status'] }
-    return this.send(operation, keyed(about('id', request)))
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/confirm', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  cancel(...request) {
+  /** @param {unknown[]} given */
+  cancel(...given) {
+    const argumentNames = ['id', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/cancel', requestClass: 'action', fields: ['id', 'status'] }
-    return this.send(operation, keyed(about('id', request)))
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/cancel', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.CancelKeyRequest} request */
-  cancelKey(request) {
+  /** @param {unknown[]} given */
+  cancelKey(...given) {
+    const argumentNames = ['idempotency_key', 'buyer_id']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/cancel', requestClass: 'action', fields: ['id', 'status'] }
-    return this.send(operation, request)
+    const operation = { method: 'POST', path: '/v1/reservations/cancel', argumentNames, requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.ReserveBatchRequest & api.Abortable} request */
-  reserveBatch(request) {
+  /** @param {unknown[]} given */
+  reserveBatch(...given) {
+    const argumentNames = ['reservations']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/batch', requestClass: 'demand', fields: ['id', 'status'] }
-    return this.sendBatch(operation, { itemsField: 'reservations', resultField: 'reservation' }, request.reservations, request.signal)
+    const operation = { method: 'POST', path: '/v1/reservations/batch', argumentNames, requestClass: 'demand', fields: ['id', 'status'] }
+    return this.sendBatch(operation, { itemsField: 'reservations', resultField: 'reservation' }, given)
   }
 
-  /** @param {api.ActionsBatchRequest} request */
-  actionsBatch(request) {
+  /** @param {unknown[]} given */
+  actionsBatch(...given) {
+    const argumentNames = ['actions']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/actions/batch', requestClass: 'action', fields: ['id', 'status'] }
-    return this.sendBatch(operation, { itemsField: 'actions', resultField: 'reservation' }, request.actions)
+    const operation = { method: 'POST', path: '/v1/actions/batch', argumentNames, requestClass: 'action', fields: ['id', 'status'] }
+    return this.sendBatch(operation, { itemsField: 'actions', resultField: 'reservation' }, given)
   }
 
-  /** @param {Given} request */
-  listReservations(...request) {
+  /** @param {unknown[]} given */
+  listReservations(...given) {
+    const argumentNames = ['sku', 'buyer', 'older_than', 'limit', 'cursor', 'key']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus/{sku}/reservations', requestClass: 'read', fields: ['data', 'next_cursor'] }
-    return this.send(operation, about('sku', request))
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/reservations', subject: 'sku', argumentNames, requestClass: 'read', fields: ['data', 'next_cursor'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  release(...request) {
+  /** @param {unknown[]} given */
+  release(...given) {
+    const argumentNames = ['sku', 'id', 'reason', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/reservations/{id}/release', requestClass: 'action', fields: ['id', 'status'] }
-    return this.send(operation, keyed(about('sku', request)))
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/reservations/{id}/release', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  exchange(...request) {
+  /** @param {unknown[]} given */
+  exchange(...given) {
+    const argumentNames = ['id', 'lines', 'instead_of', 'key', 'within_limit_group']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/exchange', requestClass: 'action', fields: ['id', 'status'] }
-    return this.send(operation, keyed(about('id', request)))
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/exchange', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  ship(...request) {
+  /** @param {unknown[]} given */
+  ship(...given) {
+    const argumentNames = ['id', 'lines', 'key', 'happened_at']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/ship', requestClass: 'action', fields: ['id', 'status'] }
-    return this.send(operation, keyed(about('id', request)))
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/ship', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  cancelShipment(...request) {
+  /** @param {unknown[]} given */
+  cancelShipment(...given) {
+    const argumentNames = ['id', 'happened_at', 'lines', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/cancel-shipment', requestClass: 'action', fields: ['id', 'status'] }
-    return this.send(operation, keyed(about('id', request)))
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/cancel-shipment', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  return(...request) {
+  /** @param {unknown[]} given */
+  return(...given) {
+    const argumentNames = ['id', 'lines', 'buyer_id', 'from', 'disposition', 'key', 'happened_at']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/return', requestClass: 'action', fields: ['id', 'status'] }
-    return this.send(operation, keyed(about('id', request)))
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/return', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  shipSku(...request) {
+  /** @param {unknown[]} given */
+  shipSku(...given) {
+    const argumentNames = ['sku', 'sold_before', 'happened_at', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/ship', requestClass: 'action', fields: ['sku', 'version'] }
-    return this.send(operation, keyed(about('sku', request)))
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/ship', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.JoinWaitlistRequest} request */
-  joinWaitlist(request) {
+  /** @param {unknown[]} given */
+  joinWaitlist(...given) {
+    const argumentNames = ['sku', 'quantity', 'buyer_id', 'reference', 'ttl_seconds', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/waitlist', requestClass: 'demand', fields: ['id', 'status'] }
-    return this.send(operation, keyed(request))
+    const operation = { method: 'POST', path: '/v1/waitlist', argumentNames, isKeyed: true, requestClass: 'demand', fields: ['id', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  availability(...request) {
+  /** @param {unknown[]} given */
+  availability(...given) {
+    const argumentNames = ['sku', 'consistency', 'buyer_id']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus/{sku}/availability', requestClass: 'read', fields: ['sku', 'status'] }
-    return this.send(operation, about('sku', request))
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/availability', subject: 'sku', argumentNames, requestClass: 'read', fields: ['sku', 'status'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.ListAvailabilityRequest} request */
-  listAvailability(request = {}) {
+  /** @param {unknown[]} given */
+  listAvailability(...given) {
+    const argumentNames = ['prefix', 'limit', 'cursor', 'buyer_id']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/availability', requestClass: 'read', fields: ['data', 'next_cursor'] }
-    return this.send(operation, request)
+    const operation = { method: 'GET', path: '/v1/availability', argumentNames, requestClass: 'read', fields: ['data', 'next_cursor'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.AvailabilitiesRequest} request */
-  availabilities(request) {
+  /** @param {unknown[]} given */
+  availabilities(...given) {
+    const argumentNames = ['skus', 'buyer_id']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/availability', query: ['buyer_id'], requestClass: 'read', fields: ['data', 'unknown'] }
-    return this.send(operation, request)
+    const operation = { method: 'POST', path: '/v1/availability', argumentNames, query: ['buyer_id'], requestClass: 'read', fields: ['data', 'unknown'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  admission(...request) {
+  /** @param {unknown[]} given */
+  admission(...given) {
+    const argumentNames = ['sku']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus/{sku}/admission', requestClass: 'read', fields: ['sku', 'admit'] }
-    return this.send(operation, about('sku', request))
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/admission', subject: 'sku', argumentNames, requestClass: 'read', fields: ['sku', 'admit'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.CreatePurchaseTokenArguments} request */
-  createPurchaseToken(request) {
+  /** @param {unknown[]} given */
+  createPurchaseToken(...given) {
+    const argumentNames = ['sku', 'buyer_id', 'limit_group', 'allow_sold_out']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/tokens', requestClass: 'read', fields: ['token', 'expires_at'] }
-    return this.send(operation, request)
+    const operation = { method: 'POST', path: '/v1/tokens', argumentNames, requestClass: 'read', fields: ['token', 'expires_at'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.EventsRequest} request */
-  events(request = {}) {
+  /** @param {unknown[]} given */
+  events(...given) {
+    const argumentNames = ['after', 'sku']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/events', requestClass: 'internal', fields: [] }
-    return this.follow(operation, request)
+    const operation = { method: 'GET', path: '/v1/events', argumentNames, requestClass: 'internal', fields: [] }
+    return this.follow(operation, given)
   }
 
-  /** @param {api.ListSkusRequest} request */
-  listSkus(request = {}) {
+  /** @param {unknown[]} given */
+  listSkus(...given) {
+    const argumentNames = ['prefix', 'limit', 'cursor', 'with', 'top', 'search', 'filter', 'time_zone']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus', requestClass: 'read', fields: ['data', 'next_cursor'] }
-    return this.send(operation, request)
+    const operation = { method: 'GET', path: '/v1/skus', argumentNames, requestClass: 'read', fields: ['data', 'next_cursor'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  getSku(...request) {
+  /** @param {unknown[]} given */
+  getSku(...given) {
+    const argumentNames = ['sku', 'consistency']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus/{sku}', requestClass: 'read', fields: ['sku', 'version'] }
-    return this.send(operation, about('sku', request))
+    const operation = { method: 'GET', path: '/v1/skus/{sku}', subject: 'sku', argumentNames, requestClass: 'read', fields: ['sku', 'version'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  putSku(...request) {
+  /** @param {unknown[]} given */
+  putSku(...given) {
+    const argumentNames = ['sku', 'if_match', 'if_none_match', 'on_hand', 'safety_stock', 'backorder_limit', 'low_at', 'max_per_reservation', 'max_per_buyer', 'default_ttl_seconds', 'max_ttl_seconds', 'late_confirm', 'sale_starts_at', 'sale_ends_at', 'watch', 'require_token', 'buyer_required', 'components', 'metadata', 'key', 'expected_at', 'limit_group', 'max_hold_seconds', 'tracked', 'draw_seconds']
     /** @type {Operation} */
-    const operation = { method: 'PUT', path: '/v1/skus/{sku}', requestClass: 'action', fields: ['sku', 'version'] }
-    return this.send(operation, keyed(about('sku', request)))
+    const operation = { method: 'PUT', path: '/v1/skus/{sku}', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  patchSku(...request) {
+  /** @param {unknown[]} given */
+  patchSku(...given) {
+    const argumentNames = ['sku', 'if_match', 'safety_stock', 'backorder_limit', 'low_at', 'max_per_reservation', 'max_per_buyer', 'default_ttl_seconds', 'max_ttl_seconds', 'late_confirm', 'sale_starts_at', 'sale_ends_at', 'watch', 'require_token', 'buyer_required', 'components', 'metadata', 'expected_at', 'limit_group', 'max_hold_seconds', 'tracked', 'draw_seconds']
     /** @type {Operation} */
-    const operation = { method: 'PATCH', path: '/v1/skus/{sku}', requestClass: 'action', fields: ['sku', 'version'] }
-    return this.send(operation, about('sku', request))
+    const operation = { method: 'PATCH', path: '/v1/skus/{sku}', subject: 'sku', argumentNames, requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  deleteSku(...request) {
+  /** @param {unknown[]} given */
+  deleteSku(...given) {
+    const argumentNames = ['sku', 'if_match']
     /** @type {Operation} */
-    const operation = { method: 'DELETE', path: '/v1/skus/{sku}', requestClass: 'action', fields: null }
-    return this.send(operation, about('sku', request))
+    const operation = { method: 'DELETE', path: '/v1/skus/{sku}', subject: 'sku', argumentNames, requestClass: 'action', fields: null }
+    return this.send(operation, given)
   }
 
-  /** @param {api.GetSkusRequest} request */
-  getSkus(request) {
+  /** @param {unknown[]} given */
+  getSkus(...given) {
+    const argumentNames = ['skus']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/stock', requestClass: 'read', fields: ['data'] }
-    return this.send(operation, request)
+    const operation = { method: 'POST', path: '/v1/stock', argumentNames, requestClass: 'read', fields: ['data'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  pause(...request) {
+  /** @param {unknown[]} given */
+  pause(...given) {
+    const argumentNames = ['sku', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/pause', requestClass: 'action', fields: ['sku', 'version'] }
-    return this.send(operation, keyed(about('sku', request)))
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/pause', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  resume(...request) {
+  /** @param {unknown[]} given */
+  resume(...given) {
+    const argumentNames = ['sku', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/resume', requestClass: 'action', fields: ['sku', 'version'] }
-    return this.send(operation, keyed(about('sku', request)))
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/resume', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  restock(...request) {
+  /** @param {unknown[]} given */
+  restock(...given) {
+    const argumentNames = ['sku', 'quantity', 'reference', 'key', 'happened_at']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/restock', requestClass: 'action', fields: ['sku', 'version'] }
-    return this.send(operation, keyed(about('sku', request)))
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/restock', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  adjust(...request) {
+  /** @param {unknown[]} given */
+  adjust(...given) {
+    const argumentNames = ['sku', 'delta', 'reason', 'key', 'happened_at', 'allow_negative']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/adjust', requestClass: 'action', fields: ['sku', 'version'] }
-    return this.send(operation, keyed(about('sku', request)))
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/adjust', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  count(...request) {
+  /** @param {unknown[]} given */
+  count(...given) {
+    const argumentNames = ['sku', 'counted', 'booked', 'reason', 'key', 'counted_at']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/count', requestClass: 'action', fields: ['sku', 'version'] }
-    return this.send(operation, keyed(about('sku', request)))
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/count', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.CountsBatchRequest} request */
-  countsBatch(request) {
+  /** @param {unknown[]} given */
+  countsBatch(...given) {
+    const argumentNames = ['counts']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/counts/batch', requestClass: 'action', fields: ['sku', 'version'] }
-    return this.sendBatch(operation, { itemsField: 'counts', resultField: 'sku' }, request.counts)
+    const operation = { method: 'POST', path: '/v1/counts/batch', argumentNames, requestClass: 'action', fields: ['sku', 'version'] }
+    return this.sendBatch(operation, { itemsField: 'counts', resultField: 'sku' }, given)
   }
 
-  /** @param {Given} request */
-  move(...request) {
+  /** @param {unknown[]} given */
+  move(...given) {
+    const argumentNames = ['sku', 'to_sku', 'quantity', 'back_at', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/move', requestClass: 'action', fields: ['sku', 'version'] }
-    return this.send(operation, keyed(about('sku', request)))
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/move', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.ChangeSkusRequest} request */
-  changeSkus(request) {
+  /** @param {unknown[]} given */
+  changeSkus(...given) {
+    const argumentNames = ['dry_run', 'skus', 'prefix', 'search', 'filter', 'all', 'without', 'expect', 'paused', 'rules', 'delta', 'sold_before', 'reference', 'key', 'list_rejected', 'allow_negative', 'delete', 'happened_at']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/bulk', query: ['dry_run', 'list_rejected'], requestClass: 'action', fields: ['done', 'total'] }
-    return this.send(operation, keyed(request))
+    const operation = { method: 'POST', path: '/v1/bulk', argumentNames, isKeyed: true, query: ['dry_run', 'list_rejected'], requestClass: 'action', fields: ['done', 'total'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.UndoChangeRequest} request */
-  undoChange(request) {
+  /** @param {unknown[]} given */
+  undoChange(...given) {
+    const argumentNames = ['id', 'key', 'dry_run', 'list_rejected']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/bulk/undo', query: ['dry_run', 'list_rejected'], requestClass: 'action', fields: ['done', 'total'] }
-    return this.send(operation, keyed(request))
+    const operation = { method: 'POST', path: '/v1/bulk/undo', argumentNames, isKeyed: true, query: ['dry_run', 'list_rejected'], requestClass: 'action', fields: ['done', 'total'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  getBuyer(...request) {
+  /** @param {unknown[]} given */
+  getBuyer(...given) {
+    const argumentNames = ['sku', 'buyer']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus/{sku}/buyers/{buyer}', requestClass: 'read', fields: ['sku', 'buyer_id'] }
-    return this.send(operation, about('sku', request))
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/buyers/{buyer}', subject: 'sku', argumentNames, requestClass: 'read', fields: ['sku', 'buyer_id'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  resetBuyer(...request) {
+  /** @param {unknown[]} given */
+  resetBuyer(...given) {
+    const argumentNames = ['sku', 'buyer']
     /** @type {Operation} */
-    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/buyers/{buyer}', requestClass: 'action', fields: null }
-    return this.send(operation, about('sku', request))
+    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/buyers/{buyer}', subject: 'sku', argumentNames, requestClass: 'action', fields: null }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  resetBuyers(...request) {
+  /** @param {unknown[]} given */
+  resetBuyers(...given) {
+    const argumentNames = ['sku', 'key']
     /** @type {Operation} */
-    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/buyers', requestClass: 'action', fields: ['sku'] }
-    return this.send(operation, keyed(about('sku', request)))
+    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/buyers', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  clearWaitlist(...request) {
+  /** @param {unknown[]} given */
+  clearWaitlist(...given) {
+    const argumentNames = ['sku', 'key']
     /** @type {Operation} */
-    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/waitlist', requestClass: 'action', fields: ['sku', 'canceled'] }
-    return this.send(operation, keyed(about('sku', request)))
+    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/waitlist', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'canceled'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.EraseBuyerRequest} request */
-  eraseBuyer(request) {
+  /** @param {unknown[]} given */
+  eraseBuyer(...given) {
+    const argumentNames = ['buyer_id']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/buyers/erase', requestClass: 'action', fields: ['erased', 'silent'] }
-    return this.send(operation, request)
+    const operation = { method: 'POST', path: '/v1/buyers/erase', argumentNames, requestClass: 'action', fields: ['erased', 'silent'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.ListSalesRequest} request */
-  listSales(request = {}) {
+  /** @param {unknown[]} given */
+  listSales(...given) {
+    const argumentNames = ['since', 'until', 'limit', 'cursor', 'time_zone']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/sales', requestClass: 'read', fields: ['since', 'until'] }
-    return this.send(operation, request)
+    const operation = { method: 'GET', path: '/v1/sales', argumentNames, requestClass: 'read', fields: ['since', 'until'] }
+    return this.send(operation, given)
   }
 
-  /** @param {Given} request */
-  getHistory(...request) {
+  /** @param {unknown[]} given */
+  getHistory(...given) {
+    const argumentNames = ['sku', 'since', 'until', 'step', 'time_zone']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus/{sku}/history', requestClass: 'read', fields: ['sku', 'since'] }
-    return this.send(operation, about('sku', request))
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/history', subject: 'sku', argumentNames, requestClass: 'read', fields: ['sku', 'since'] }
+    return this.send(operation, given)
   }
 
-  /** @param {api.ListNotesRequest} request */
-  listNotes(request = {}) {
+  /** @param {unknown[]} given */
+  listNotes(...given) {
+    const argumentNames = ['since', 'until', 'sku', 'limit', 'cursor', 'time_zone']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/diary', requestClass: 'read', fields: ['data', 'next_cursor'] }
-    return this.send(operation, request)
+    const operation = { method: 'GET', path: '/v1/diary', argumentNames, requestClass: 'read', fields: ['data', 'next_cursor'] }
+    return this.send(operation, given)
   }
 
   /** @param {api.EventsRequest} request */
@@ -2194,34 +2403,6 @@ class Stockade extends Client {
     for await (const event of this.events(request)) if (event.type) yield event
   }
 }
-
-/** @typedef {[first: string | object, rest?: object]} Given A request object, or an ID or SKU followed by the other fields. */
-
-/** @type {(name: string, given: Given) => object} */
-const about = (name, [first, rest]) => (typeof first === 'object' ? first : withField(rest, name, first))
-
-/** @type {(request: { key?: string }) => object} */
-const keyed = (request) => withField(request, 'key', request?.key ?? newKey())
-
-/**
- * Returns a copy of a request with one more field. The spread syntax is several times slower for this on Node.js 20.
- *
- * @type {(request: object | undefined, name: string, value: string) => object}
- */
-const withField = (request, name, value) => {
-  /** @type {Record<string, unknown>} */
-  const copy = {}
-  Object.assign(copy, request)
-  copy[name] = value
-  return copy
-}
-
-/** These actions are idempotent, and accept no key. */
-const keylessActions = ['confirm', 'cancel', 'extend']
-
-/** @type {(item: BatchItem) => BatchItem} */
-const keyedItem = (item) =>
-  keylessActions.includes(item.op ?? '') ? item : { ...item, idempotency_key: item.idempotency_key || newKey() }
 
 /**
  * Returns the results in a batch response. The list is empty unless the response has one result for each item.
@@ -2316,11 +2497,12 @@ const headerFields = { key: 'Idempotency-Key', if_match: 'If-Match', if_none_mat
  *
  * @param {string} method
  * @param {string} path
- * @param {object} request
+ * @param {Record<string, unknown>} request
  * @param {Operation['query']} [query]
  */
 function compose(method, path, request, query) {
   const fields = JSON.parse(JSON.stringify({ ...request, signal: undefined })) // This drops undefined fields.
+  validateRequest(request)
   return distributeFields(method, path, fields, query)
 }
 
@@ -2329,21 +2511,21 @@ function compose(method, path, request, query) {
  *
  * @param {string} method
  * @param {string} path
- * @param {Record<string, string>} rest The fields, which this function modifies.
+ * @param {Record<string, unknown>} rest The fields, which this function modifies.
  * @param {Operation['query']} [query]
  */
 function distributeFields(method, path, rest, query) {
   /** @param {string} name */
   const take = (name) => {
-    const value = rest[name] ?? ''
+    const text = textOf(name, name in rest ? rest[name] : '')
     delete rest[name]
-    return value
+    return text
   }
   let url = path.replace(/{(\w+)}/g, (_, name) => segment(name, take(name)))
   /** @type {Record<string, string>} */
   const headers = {}
-  if (method === 'GET') return { url: url + takeQuery(rest, Object.keys(rest)), headers, wait: 0 }
-  if (query) url += takeQuery(rest, query)
+  if (method === 'GET') return { url: url + takeQuery(rest, Object.keys(rest), (_, value) => String(value)), headers, wait: 0 }
+  if (query) url += takeQuery(rest, query, (name, value) => (typeof value === 'boolean' ? String(value) : textOf(name, value)))
   headers['Content-Type'] = 'application/json'
   for (const [name, header] of Object.entries(headerFields)) if (name in rest) headers[header] = headerValue(take(name))
   return { url, headers, wait: Number(rest.wait_ms ?? 0), body: JSON.stringify(rest) }
@@ -2353,13 +2535,13 @@ function distributeFields(method, path, rest, query) {
  * Removes fields from a request, and encodes them as a query. It omits null, which a node would take for the text
  * "null", such as a buyer of that name.
  *
- * @type {(rest: Record<string, string | null>, names: string[]) => string}
+ * @type {(rest: Record<string, unknown>, names: string[], format: typeof textOf) => string}
  */
-function takeQuery(rest, names) {
+function takeQuery(rest, names, format) {
   const query = new URLSearchParams()
   for (const name of names) {
     const value = rest[name] ?? null
-    if (value !== null) query.set(name, value)
+    if (value !== null) query.set(name, format(name, value))
     delete rest[name]
   }
   const text = query.toString()
@@ -2367,7 +2549,7 @@ function takeQuery(rest, names) {
 }
 
 /** Converts a value as fetch does, so that a key means the same with each transport. */
-const headerValue = (/** @type {unknown} */ value) => String(value).replace(/^[\t\n\r ]+|[\t\n\r ]+$/g, '')
+const headerValue = (/** @type {string} */ value) => value.replace(/^[\t\n\r ]+|[\t\n\r ]+$/g, '')
 
 /**
  * Encodes a path segment. SKU names that a proxy might change are encoded in base64url.

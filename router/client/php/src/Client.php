@@ -56,6 +56,8 @@ abstract class Client
     private float $probeDelay;
     /** @var array<int, true> The nodes whose addresses cURL has rejected. */
     private array $malformed = [];
+    /** @var array<string, true> The arguments whose empty values the client has logged. */
+    private array $loggedEmpty = [];
     /** @var array<int, SocketTransport> The transports of the nodes that the client has used, by node. */
     private array $sockets = [];
     /** Sends the requests that a SocketTransport declines. */
@@ -169,6 +171,12 @@ abstract class Client
         return 'v1,' . \base64_encode(\hash_hmac('sha256', "$id.$time.$body", $key, true));
     }
 
+    /** Returns the caller's key, or a new key if it is missing or empty. A retry without a key could be applied twice. */
+    final protected static function keyOrNewKey(?string $key): string
+    {
+        return $key === null || \trim($key, ' ') === '' ? self::newKey() : $key;
+    }
+
     /**
      * @param array<string, mixed> $given The fields of the request. Null means that a field is omitted.
      * @param array<string, mixed> $changes Additional body fields, whose null values are sent.
@@ -272,7 +280,13 @@ abstract class Client
     private static function keyedItem(array $item): array
     {
         $item = \array_filter($item, fn (mixed $value): bool => $value !== null);
-        $key = (string) ($item['idempotency_key'] ?? '');
+        $key = $item['idempotency_key'] ?? '';
+        if ($key === false || \is_int($key) || $key instanceof \Stringable) {
+            $key = (string) $key;
+        }
+        if (!\is_string($key)) {
+            throw new \InvalidArgumentException('invalid idempotency_key: expected a string, but got ' . \get_debug_type($key));
+        }
         if ($key === '' && \in_array($item['op'] ?? null, self::KEYLESS_ACTIONS, true)) {
             return $item;
         }
@@ -591,13 +605,41 @@ abstract class Client
             }
             if (\trim($rest[$name]) !== '') {
                 $headers[] = "$header: $rest[$name]";
+            } else {
+                $this->logEmptyHeader($name, $header);
             }
             unset($rest[$name]);
         }
         if (($rest['metadata'] ?? null) === []) { // An empty array would be encoded as a JSON list.
             $rest['metadata'] = new \stdClass();
         }
-        return [$path, $headers, \json_encode((object) $rest, \JSON_THROW_ON_ERROR)];
+        $body = \json_encode((object) $rest, \JSON_THROW_ON_ERROR);
+        if ($rest && \str_contains($body, '{}')) {
+            \array_walk_recursive($rest, self::rejectOpaqueObject(...));
+        }
+        return [$path, $headers, $body];
+    }
+
+    /**
+     * Logs once that a request omits a header. An exception would fail a confirm after its payment, and frameworks turn
+     * trigger_error into one.
+     */
+    private function logEmptyHeader(string $name, string $header): void
+    {
+        if (!isset($this->loggedEmpty[$name])) {
+            $this->loggedEmpty[$name] = true;
+            \error_log("stockade: $name is empty, so the request has no $header header. Pass a value, or null to omit it.");
+        }
+    }
+
+    /** Throws for an object whose content JSON drops, such as a closure or a generator. */
+    private static function rejectOpaqueObject(mixed $value, int|string $name): void
+    {
+        $hasJsonForm = $value instanceof \stdClass || $value instanceof \ArrayObject || $value instanceof \JsonSerializable;
+        if (\is_object($value) && !$hasJsonForm && \json_encode($value) === '{}') {
+            $type = \get_debug_type($value);
+            throw new \InvalidArgumentException("invalid $name: JSON cannot express a value of type $type, so pass an array");
+        }
     }
 
     /** Encodes a path segment. SKU names that a proxy might change are encoded in base64url. */

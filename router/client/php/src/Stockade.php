@@ -194,7 +194,7 @@ class Stockade extends Client
         ?string $key = null,
         ?int $at_least = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/reservations', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
@@ -297,7 +297,7 @@ class Stockade extends Client
         int $ttl_seconds,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/reservations/{id}/extend', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
@@ -356,7 +356,7 @@ class Stockade extends Client
         ?int $ttl_seconds = null,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/reservations/{id}/change', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
@@ -400,7 +400,7 @@ class Stockade extends Client
         ?string $key = null,
         ?string $if_match = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/reservations/{id}/confirm', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
@@ -424,7 +424,7 @@ class Stockade extends Client
         string $id,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/reservations/{id}/cancel', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
@@ -549,7 +549,7 @@ class Stockade extends Client
         string $reason,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/skus/{sku}/reservations/{id}/release', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
@@ -597,7 +597,7 @@ class Stockade extends Client
         ?string $key = null,
         ?bool $within_limit_group = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/reservations/{id}/exchange', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
@@ -640,7 +640,7 @@ class Stockade extends Client
         ?string $key = null,
         ?string $happened_at = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/reservations/{id}/ship', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
@@ -681,7 +681,7 @@ class Stockade extends Client
         ?array $lines = null,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/reservations/{id}/cancel-shipment', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
@@ -734,7 +734,7 @@ class Stockade extends Client
         ?string $key = null,
         ?string $happened_at = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/reservations/{id}/return', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
@@ -772,7 +772,7 @@ class Stockade extends Client
         ?string $happened_at = null,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/skus/{sku}/ship', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
@@ -827,7 +827,7 @@ class Stockade extends Client
         ?int $ttl_seconds = null,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/waitlist', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
@@ -1171,7 +1171,7 @@ class Stockade extends Client
         ?bool $tracked = null,
         ?int $draw_seconds = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('PUT', '/v1/skus/{sku}', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
@@ -1281,7 +1281,7 @@ class Stockade extends Client
         string $sku,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/skus/{sku}/pause', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
@@ -1309,7 +1309,7 @@ class Stockade extends Client
         string $sku,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/skus/{sku}/resume', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
@@ -1347,7 +1347,7 @@ class Stockade extends Client
         ?string $key = null,
         ?string $happened_at = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/skus/{sku}/restock', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
@@ -1397,7 +1397,7 @@ class Stockade extends Client
         ?string $happened_at = null,
         ?bool $allow_negative = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/skus/{sku}/adjust', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
@@ -1455,7 +1455,7 @@ class Stockade extends Client
         ?string $key = null,
         ?string $counted_at = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/skus/{sku}/count', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
@@ -1524,7 +1524,7 @@ class Stockade extends Client
         ?string $back_at = null,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/skus/{sku}/move', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
@@ -1622,7 +1622,7 @@ class Stockade extends Client
         ?bool $delete = null,
         ?string $happened_at = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/bulk', \get_defined_vars(), responseFields: ['done', 'total'], query: ['dry_run', 'list_rejected']);
     }
 
@@ -1667,7 +1667,7 @@ class Stockade extends Client
         ?string $dry_run = null,
         ?string $list_rejected = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/bulk/undo', \get_defined_vars(), responseFields: ['done', 'total'], query: ['dry_run', 'list_rejected']);
     }
 
@@ -1745,7 +1745,7 @@ class Stockade extends Client
         string $sku,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('DELETE', '/v1/skus/{sku}/buyers', \get_defined_vars(), responseFields: ['sku']);
     }
 
@@ -1775,7 +1775,7 @@ class Stockade extends Client
         string $sku,
         ?string $key = null,
     ): array {
-        $key ??= self::newKey();
+        $key = self::keyOrNewKey($key);
         return $this->send('DELETE', '/v1/skus/{sku}/waitlist', \get_defined_vars(), responseFields: ['sku', 'canceled']);
     }
 

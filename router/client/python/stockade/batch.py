@@ -10,7 +10,7 @@ from .attempt import Attempt
 from .call import Call, queue_timeout
 from .combine import KEYLESS_ACTIONS, results_of
 from .keys import new_key
-from .protocol import Answer, Route, StockadeError, compose, has_fields
+from .protocol import Answer, Route, StockadeError, compose, encode_json, has_fields, is_missing_key
 
 Value = TypeVar("Value")
 
@@ -42,10 +42,13 @@ class Batch(Call):
         if unexpected:
             raise TypeError(f"unexpected argument {min(unexpected)}: a batch has only {items_field}")
         # Retries must send the same items, even if the caller changes them meanwhile.
-        self._items: list[dict[str, Any]] = json.loads(json.dumps(given[items_field]))
+        items = json.loads(encode_json(given[items_field]))
+        if not isinstance(items, list):
+            raise TypeError(f"invalid {items_field}: expected a list of dictionaries")
+        self._items: list[dict[str, Any]] = items
         self._generated_keys: set[str] = set()
         for item in self._items:
-            if not item.get("idempotency_key") and item.get("op") not in KEYLESS_ACTIONS:
+            if is_missing_key(item.get("idempotency_key")) and item.get("op") not in KEYLESS_ACTIONS:
                 item["idempotency_key"] = new_key()
                 self._generated_keys.add(item["idempotency_key"])
         super().__init__(route, wait=max((item.get("wait_ms") or 0 for item in self._items), default=0) / 1000)

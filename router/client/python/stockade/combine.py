@@ -17,8 +17,8 @@ KEYLESS_ACTIONS = ("confirm", "cancel", "extend")  # These actions are idempoten
 # These values mean the same in a header as in JSON, and need no escapes.
 PLAIN_KEY = re.compile(r"[!#-\[\]-~]{1,255}")
 PLAIN_REVISION = re.compile(r'"([1-9][0-9]{0,8})"')
-# Python encodes a lone surrogate, NaN and infinity, but a node rejects the whole batch for them.
-SUSPECT_JSON = re.compile(rb"\\ud|NaN|Infinity")
+# Python encodes a lone surrogate, but a node rejects the whole batch for it.
+SUSPECT_JSON = re.compile(rb"\\ud")
 
 
 class BatchRoute(NamedTuple):
@@ -120,7 +120,7 @@ def is_batchable_json(text: bytes) -> bool:
 
 def is_strict_json(text: bytes) -> bool:
     try:
-        json.dumps(json.loads(text), ensure_ascii=False, allow_nan=False).encode()
+        json.dumps(json.loads(text), ensure_ascii=False).encode()
     except ValueError:
         return False
     return True

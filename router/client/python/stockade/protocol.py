@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import math
 import re
 from functools import cache
 from typing import TYPE_CHECKING, Any, Literal, Mapping, NamedTuple, Optional, Sequence
@@ -19,6 +20,8 @@ PLAIN_SEGMENT = re.compile(r"[A-Za-z0-9_-]+")  # Such a path segment needs no en
 RETRY_LATER_STATUSES = (408, 429, 503)  # A node asks for a retry of a request that it did not execute.
 SERVED_ITEM = re.compile(rb'"status":(20[01]|409)\b')  # A leader has decided such an item of a batch.
 ITEM_RETRY_AFTER = 1.0  # Items have no Retry-After header. Nodes send this number of seconds to a single request.
+
+encode_json = json.JSONEncoder(allow_nan=False).encode  # By default, Python writes NaN and Infinity, which JSON lacks.
 
 ErrorKind = Literal["rejected", "temporary", "unknown", "invalid"]
 RequestClass = Literal["read", "demand", "action", "internal"]
@@ -96,8 +99,10 @@ class Request(NamedTuple):
 def compose(route: Route, given: Mapping[str, Any]) -> Request:
     """Distributes the fields of a request over the path, the query, the headers and the body."""
     rest = {name.rstrip("_"): value for name, value in given.items()}
-    if route.keyed:
-        rest["key"] = rest.get("key") or new_key()
+    if route.keyed and is_missing_key(rest.get("key")):
+        rest["key"] = new_key()
+    if rest.get("key") is None:
+        rest.pop("key", None)
     url = route.path
     try:
         for name in path_parameters(route.path):
@@ -105,12 +110,30 @@ def compose(route: Route, given: Mapping[str, Any]) -> Request:
         if route.method == "GET":
             return Request(route, url + query_string(rest), {}, None, 0)
         if route.query:
-            url += query_string({name: rest.pop(name, None) for name in route.query})
+            url += query_string({name: text_of(name, value) for name in route.query if (value := rest.pop(name, None)) is not None})
     except UnicodeEncodeError as cause:
         raise unbuildable(f"{cause.object!r} is not valid Unicode; correct the argument").error(key=rest.get("key")) from cause
-    headers = {header: str(rest.pop(name)) for name, header in HEADERS.items() if name in rest}
-    body = json.dumps(rest).encode() if rest else b"{}"
+    headers = {header: text_of(name, rest.pop(name)) for name, header in HEADERS.items() if name in rest}
+    body = encode_json(rest).encode() if rest else b"{}"
     return Request(route, url, headers, body, rest.get("wait_ms", 0) / 1000)
+
+
+def is_missing_key(key: object) -> bool:
+    """Reports whether an idempotency key is absent or empty. The number 0 is a key, as other numbers are."""
+    return not key and type(key) is not int
+
+
+def text_of(name: str, value: object) -> str:
+    """Returns the text of an argument for the path, the query or a header. A number or a UUID is as good as a string."""
+    if type(value) is str:
+        return value
+    if isinstance(value, (int, float)):
+        has_text = not isinstance(value, bool) and math.isfinite(value)
+    else:  # Without a method of its own, str returns Python's notation for the value.
+        has_text = type(value).__str__ is not object.__str__ and not isinstance(value, (bytes, bytearray))
+    if not has_text:
+        raise TypeError(f"invalid {name}: expected a string, but got {value!r}")
+    return str(value)
 
 
 def query_string(fields: Mapping[str, Any]) -> str:
@@ -128,7 +151,7 @@ def segment(name: str, given: object) -> str:
     """Encodes a path segment. SKU names that a proxy might change are encoded in base64url."""
     if given is None:
         raise TypeError(f"{name} is required")
-    value = str(given)
+    value = text_of(name, given)
     if PLAIN_SEGMENT.fullmatch(value):
         return value
     if name == "sku" and not re.fullmatch(r"(?!\.+$)[A-Za-z0-9_.:-]+", value):

@@ -1,0 +1,82 @@
+// Tests the forms in which a method accepts its arguments. The argument sweep in tests/clients covers their values.
+// To run the tests: node arguments.test.mjs
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { runInNewContext } from 'node:vm'
+import { Stockade } from './stockade.cjs'
+
+const lines = [{ sku: 'mug', quantity: 1 }]
+
+class Line {
+  sku = 'mug'
+  quantity = 1
+  describe = () => 'a mug'
+}
+
+class Refund {
+  lines = [new Line()]
+  describe = () => 'a refund'
+}
+
+class RefundWithGetters {
+  get lines() {
+    return lines
+  }
+
+  get total() {
+    return 12
+  }
+}
+
+/** @type {Record<string, [call: (client: Stockade) => Promise<unknown>, body: object | undefined]>} */
+const accepted = {
+  'null as options': [(client) => client.return('r-1', null), {}],
+  'a class instance': [(client) => client.return('r-1', new Refund()), { lines }],
+  'a class instance with getters': [(client) => client.return('r-1', new RefundWithGetters()), { lines }],
+  'an object of another realm': [(client) => client.return('r-1', runInNewContext(`({ lines: ${JSON.stringify(lines)} })`)), { lines }],
+  'an object without a prototype': [(client) => client.return('r-1', Object.assign(Object.create(null), { lines })), { lines }],
+  'a date': [(client) => client.return('r-1', { happened_at: new Date(0) }), { happened_at: '1970-01-01T00:00:00.000Z' }],
+  'an undefined argument after a request': [(client) => client.return({ id: 'r-1', lines }, undefined), { lines }],
+  'the callback of map, with IDs': [(client) => Promise.all(['r-1'].map(client.return.bind(client))), {}],
+  'the callback of map, with requests': [(client) => Promise.all([{ id: 'r-1', lines }].map(client.return.bind(client))), { lines }],
+  'an index after a new reservation': [(client) => Promise.all(Array.from([{ lines }], client.reserve.bind(client))), { lines }],
+  'an index after the ID of a read': [(client) => Promise.all(Array.from(['r-1'], client.getReservation.bind(client))), undefined],
+}
+
+const circular = { name: 'mug' }
+circular.self = circular
+
+/** @type {Record<string, [call: (client: Stockade) => Promise<unknown>, message: RegExp]>} */
+const rejected = {
+  'options after a request': [(client) => client.return({ id: 'r-1' }, { lines }), /unexpected argument 2/],
+  'a key after a request': [(client) => client.reserve({ lines }, 'order-1'), /unexpected argument 2/],
+  'two objects with options': [(client) => client.return('r-1', { lines }, { key: 'refund-1' }), /unexpected argument 3/],
+  'options after the items of a batch': [(client) => client.reserveBatch({ reservations: lines }, { key: 'a' }), /unexpected argument 2/],
+  'options without await': [(client) => client.return('r-1', Promise.resolve({ lines })), /needs await/],
+  'a circular structure': [(client) => client.putSku('mug', { metadata: circular }), /circular/],
+  'NaN in a read': [(client) => client.listSkus({ limit: Number.NaN }), /invalid limit/],
+  'NaN in a stream': [(client) => client.events({ after: Number.NaN }).next(), /invalid after/],
+}
+
+for (const [name, [call, body]] of Object.entries(accepted)) {
+  test(`a method accepts ${name}`, async ({ mock }) => {
+    const fetch = mock.method(globalThis, 'fetch', async () => Response.json({ id: 'r-1', status: 'confirmed' }))
+    await call(new Stockade('stockade.invalid'))
+    const bodies = fetch.mock.calls.map(({ arguments: [, init] }) => init.body && JSON.parse(init.body))
+    assert.deepEqual(bodies, [body])
+  })
+}
+
+for (const [name, [call, message]] of Object.entries(rejected)) {
+  test(`a method rejects ${name}`, async ({ mock }) => {
+    const fetch = mock.method(globalThis, 'fetch', async () => Response.json({}, { status: 400 }))
+    await assert.rejects(call(new Stockade('stockade.invalid')), { name: 'TypeError', message })
+    assert.equal(fetch.mock.callCount(), 0)
+  })
+}
+
+test('a search generates no key, although it can filter by one', async ({ mock }) => {
+  const fetch = mock.method(globalThis, 'fetch', async () => Response.json({}, { status: 400 }))
+  await assert.rejects(new Stockade('stockade.invalid').findReservations({ buyer: 'ann' }))
+  assert.equal(fetch.mock.calls[0].arguments[0], 'http://stockade.invalid/v1/reservations?buyer=ann')
+})
