@@ -1,0 +1,47 @@
+// Reads the calls of the argument sweep from standard input, and prints the outcome of each. See README.md.
+import { readFileSync } from 'node:fs'
+import { Stockade } from '../typescript/stockade.cjs'
+
+/** @typedef {{ method: string, arguments: unknown[] }} Call */
+/** @typedef {{ echo?: string, error?: string }} Outcome */
+
+/** @type {Record<string, unknown>} */
+const placeholders = {
+  $absent: undefined,
+  $nan: Number.NaN,
+  $infinity: Infinity,
+  $unencodable: '\ud800',
+  $function: () => 1,
+  $lazy: Promise.resolve({}),
+  $set: new Set([1]),
+  $invalidDate: new Date(Number.NaN),
+  $map: new Map([['a', 1]]),
+  $symbol: Symbol('a'),
+  $bigint: 1n,
+}
+
+/** @type {(value: unknown) => unknown} */
+function expand(value) {
+  if (typeof value === 'string' && Object.hasOwn(placeholders, value)) return placeholders[value]
+  if (Array.isArray(value)) return value.map(expand)
+  if (typeof value !== 'object' || value === null) return value
+  return Object.fromEntries(Object.entries(value).map(([name, member]) => [name, expand(member)]))
+}
+
+/** @type {(client: Stockade, call: Call) => Promise<Outcome>} */
+async function make(client, call) {
+  const outcome = client[call.method](...call.arguments.map(expand)) // A method must not throw, but reject its promise.
+  const error = await outcome.then((items) => items[0]?.error, (reason) => reason)
+  if (!error) return {}
+  if (error.problem) return { echo: error.problem.detail }
+  if (error instanceof TypeError || error.kind === 'invalid') return { error: String(error) }
+  throw error
+}
+
+/** @type {{ node: string, concurrent: boolean, calls: Call[] }} */
+const { node, concurrent, calls } = JSON.parse(readFileSync(0, 'utf8'))
+const client = new Stockade(node, { timeout: 600_000, transport: 'node:http' })
+/** @type {(Outcome | Promise<Outcome>)[]} */
+const outcomes = []
+for (const call of calls) outcomes.push(concurrent ? make(client, call) : await make(client, call))
+console.log(JSON.stringify(await Promise.all(outcomes)))
