@@ -69,11 +69,11 @@ func runReadmeSamples(f *proctest.ShellDir, node *proctest.Process, name string)
 	sku := "sample-" + name
 	proctest.CreateSKU(f.T, node, sku, sampleUnits)
 	const event = `reservation\.\w+ r-\w+\n`
-	want := `^(\S+-gift reserved\n\S+-pallet rejected insufficient-stock\n` + event + `){2}$`
-	wantAvailable := int64(sampleUnits - 1)
+	want := `^(confirmed\n\S+-gift reserved\n\S+-pallet rejected insufficient-stock\n` + event + `){2}$`
+	wantAvailable := int64(sampleUnits - 2)
 	if name == "go" { // Its README has a restock instead of a batch.
-		want = `^(` + event + `){2}$`
-		wantAvailable = sampleUnits + 50
+		want = `^(confirmed\n` + event + `){2}$`
+		wantAvailable = sampleUnits - 1 + 50
 	}
 	output := ""
 	for range 2 {
