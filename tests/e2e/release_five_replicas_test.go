@@ -95,7 +95,7 @@ func writeFiveReplicaFixture(t *testing.T, r *release) {
 		nodes = append(nodes, node)
 	}
 	startTogether(t, nodes)
-	driver := &scenarioDriver{t: t, client: apitest.Client, servers: []proctest.Addresses{nodes[0].Addresses}}
+	driver := &scenarioDriver{t: t, client: apitest.Client, servers: []proctest.Addresses{nodes[0].Addresses}, unsupported: r.unsupportedScenarios}
 	for range longestScenario() {
 		driver.advance(r.format)
 	}

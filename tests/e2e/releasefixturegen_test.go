@@ -72,7 +72,7 @@ func startFixtureNode(t *testing.T, r *release, flags ...string) (*proctest.Proc
 	}, r.shardFlags(r.fixtureShards()), flags)
 	node.StartWithCleanup(t)
 	node.WaitUntilReady(t)
-	return node, &scenarioDriver{t: t, client: apitest.Client, servers: []proctest.Addresses{node.Addresses}}
+	return node, &scenarioDriver{t: t, client: apitest.Client, servers: []proctest.Addresses{node.Addresses}, unsupported: r.unsupportedScenarios}
 }
 
 // runOwnCommand runs a command with the binary of a node's release, against that node. The command must succeed.

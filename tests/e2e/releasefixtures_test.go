@@ -118,7 +118,7 @@ func restoreFixtureBackup(
 	noError(t, err)
 	// A bulk job cannot be undone after a backup with several active shards was restored.
 	return slices.DeleteFunc(manifest.Runs, func(run *scenarioRun) bool {
-		return run.Scenario == bulkScenario || run.Scenario == importScenario
+		return run.Scenario == bulkScenario || run.Scenario == datedBulkScenario || run.Scenario == importScenario
 	})
 }
 

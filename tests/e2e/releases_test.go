@@ -20,6 +20,8 @@ type release struct {
 	commit       string
 	format       format.Version
 	fiveReplicas bool // whether the release can create a cluster with five replicas
+	// unsupportedScenarios names the scenarios that need a later release of the same format.
+	unsupportedScenarios []string
 
 	built sync.Once // guards the following fields
 	path  string
@@ -37,7 +39,8 @@ var releases = []*release{
 	{commit: "2c161c35", format: 9},
 	{commit: "66caeb21", format: 10},
 	{commit: "041913fe", format: 10, fiveReplicas: true},
-	{commit: "ab294340", format: 11, fiveReplicas: true},
+	{commit: "ab294340", format: 11, fiveReplicas: true, unsupportedScenarios: []string{datedBulkScenario}},
+	{commit: "da2cdd2e", format: 11, fiveReplicas: true},
 }
 
 var (

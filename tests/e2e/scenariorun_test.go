@@ -26,6 +26,8 @@ type scenarioDriver struct {
 	sent    int
 	runs    []*scenarioRun
 
+	// unsupported names the scenarios that the servers cannot run, although their format is new enough.
+	unsupported []string
 	// otherClients is locked while a scenario stops all sales. It is nil if the cluster has no other clients.
 	otherClients sync.Locker
 }
@@ -73,7 +75,7 @@ const reenterPath = "/v1/cluster/reenter"
 func (d *scenarioDriver) advance(version format.Version) {
 	d.t.Helper()
 	for _, s := range scenarios {
-		if s.since <= version {
+		if s.since <= version && !slices.Contains(d.unsupported, s.name) {
 			d.runs = append(d.runs, &scenarioRun{
 				Scenario: s.name,
 				Prefix:   fmt.Sprintf("%s%d-", scenarioPrefix, len(d.runs)),

@@ -428,6 +428,25 @@ var scenarios = []scenario{
 			r.expect("@coat", stockTotals{OnHand: 4, Committed: 3})
 		},
 	}},
+	{datedBulkScenario, format.Version11, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@counted", `{"on_hand":1}`)
+			r.create("@other", `{"on_hand":2}`)
+			r.Values["arrived"] = r.mustSucceed("GET /v1/skus/@other", "", "").field("as_of")
+			r.Values["counted"] = r.timeAfter("@counted", r.Values["arrived"])
+			r.post("/v1/skus/@counted/count", `{"counted":6,"counted_at":"$counted"}`)
+			r.mustSucceed("POST /v1/bulk", "@add", `{"prefix":"@","delta":5,"happened_at":"$arrived"}`)
+			r.expect("@counted", stockTotals{OnHand: 6}) // The count already includes the delivery.
+			r.expect("@other", stockTotals{OnHand: 7})
+		},
+		func(r *scenarioRun) {
+			r.mustSucceed("POST /v1/bulk", "@add", `{"prefix":"@","delta":5}`) // A retry keeps the stored time.
+		},
+		func(r *scenarioRun) {
+			r.mustSucceed("POST /v1/bulk/undo", "", `{"id":"@add"}`)
+			r.expect("@other", stockTotals{OnHand: 2})
+		},
+	}},
 }
 
 // twoCoats is the content of an order in the scenario "re-entered orders".
@@ -459,8 +478,9 @@ func (r *scenarioRun) buyWithGroupToken(fields string) {
 
 // These scenarios undo a bulk job.
 const (
-	bulkScenario   = "bulk change and undo"
-	importScenario = "import and undo"
+	bulkScenario      = "bulk change and undo"
+	datedBulkScenario = "dated bulk change and undo"
+	importScenario    = "import and undo"
 )
 
 // largeCartRows returns a JSON array with one SKU more than a cart of format 5 can have. Each object has the given fields.

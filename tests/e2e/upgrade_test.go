@@ -145,7 +145,7 @@ func startReleased(t *testing.T, from *release, l layout) *upgradeRun {
 	u.shop = &replayShop{t: t, format: from.format, processes: u.processes()}
 	u.campaign = newCampaign(t, 1, u.nodes, from.format >= format.Version4)
 	u.campaign.targets = u.targets()
-	u.scenarios = &scenarioDriver{t: t, client: apitest.Client, otherClients: &u.campaign.requestGate}
+	u.scenarios = &scenarioDriver{t: t, client: apitest.Client, otherClients: &u.campaign.requestGate, unsupported: from.unsupportedScenarios}
 	for _, p := range u.shop.processes {
 		u.scenarios.servers = append(u.scenarios.servers, p.Addresses)
 	}
