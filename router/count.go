@@ -141,7 +141,7 @@ func (r *skuOps) queryAnchors(
 // proposeCount proposes one inventory count to the SKU's anchor shard. If shippingUnknown is set, the shard only
 // replays an earlier count with the same key, and a first attempt fails with NoShipmentsReported.
 func (r *skuOps) proposeCount(ctx context.Context, item *CountItem, shippingUnknown bool) CountOutcome {
-	if err := r.CheckMovementTime("/counted_at", item.CountedAt); err != nil {
+	if err := r.checkTime(ValidatePastTime, "/counted_at", item.CountedAt); err != nil {
 		return CountOutcome{CountedSKU: api.CountedSKU{SKU: item.SKU}, Err: err}
 	}
 	body := newCanonicalBody(domainCount).text(item.SKU).number(item.Counted).number(item.Booked).text(item.Reason)

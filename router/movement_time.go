@@ -13,28 +13,45 @@ import (
 // imports all use them.
 
 const (
-	// maxClientClockSkew is how far ahead a client's clock may be. A later time is a mistake, such as a local time
+	// MaxClientClockSkew is how far ahead a client's clock may be. A later time is a mistake, such as a local time
 	// written with a Z.
-	maxClientClockSkew = 10 * time.Minute
+	MaxClientClockSkew = 10 * time.Minute
 	// recentCountAge is how long after a count an undated movement gets a warning. Paperwork is rarely later.
 	recentCountAge = 24 * time.Hour
 )
 
-// ValidateMovementTime checks a field that states when something happened, such as happened_at. A time slightly in the
-// future is accepted, and counts as now.
+// EarliestMovementTime is the start of the year 2000. An earlier time is a mistake, such as seconds that were taken for
+// milliseconds. Every inventory count would include such a movement, so it would not change the stock.
+const EarliestMovementTime api.Time = 946_684_800_000
+
+// ValidateMovementTime checks the time of a stock movement. Zero means now.
 func ValidateMovementTime(field string, at, now api.Time) []api.FieldError {
-	if at.Time().After(now.Time().Add(maxClientClockSkew)) {
+	if at != 0 && at < EarliestMovementTime {
+		return []api.FieldError{api.FieldAtf(field, "must not be before the year 2000, but is %v: check the year, and the unit of a timestamp", at)}
+	}
+	return ValidatePastTime(field, at, now)
+}
+
+// ValidatePastTime checks a field that states when something happened, such as counted_at. A time slightly in the
+// future is accepted, and counts as now.
+func ValidatePastTime(field string, at, now api.Time) []api.FieldError {
+	if at.Time().After(now.Time().Add(MaxClientClockSkew)) {
 		return []api.FieldError{api.FieldAtf(field, "must not be in the future: the server time is %v", now)}
 	}
 	return nil
 }
 
-// CheckMovementTime applies ValidateMovementTime at the current log time. Such fields also require format 5.
+// CheckMovementTime applies ValidateMovementTime at the current log time.
 func (r *core) CheckMovementTime(field string, at api.Time) error {
+	return r.checkTime(ValidateMovementTime, field, at)
+}
+
+// checkTime validates an optional time at the current log time. Such fields also require format 5.
+func (r *core) checkTime(validate func(field string, at, now api.Time) []api.FieldError, field string, at api.Time) error {
 	if at == 0 {
 		return nil
 	}
-	if errs := ValidateMovementTime(field, at, api.TimeOf(r.logTime())); errs != nil {
+	if errs := validate(field, at, api.TimeOf(r.logTime())); errs != nil {
 		return &Invalid{errs}
 	}
 	return r.requireFormat(format.MovementTimes)

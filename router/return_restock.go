@@ -139,7 +139,7 @@ func replayOnlyReturn(encoded []byte) []byte {
 // of the reservation, or zero if the reservation was purged.
 func setReturnedAfter(restocks []returnRestock, reservedAt allocator.Millis) {
 	for i := range restocks {
-		earliestReport := restocks[i].At - allocator.Millis(maxClientClockSkew.Milliseconds())
+		earliestReport := restocks[i].At - allocator.Millis(MaxClientClockSkew.Milliseconds())
 		restocks[i].ReturnedAfter = max(earliestReport, reservedAt, 1)
 	}
 }

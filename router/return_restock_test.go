@@ -24,7 +24,7 @@ func mustShipOrder(t *testing.T, r *Router, lines ...api.Line) allocator.Reserva
 }
 
 func shippedReturn(key string, lines ...api.Line) api.Action {
-	const returnedAt = 1
+	const returnedAt = EarliestMovementTime
 	return api.Action{Op: api.ActionReturn, IdempotencyKey: key, From: api.FromShipped, Lines: lines, HappenedAt: returnedAt}
 }
 

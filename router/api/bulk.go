@@ -146,9 +146,11 @@ type BulkResult struct {
 	// WaitlistEntries is the number of waitlist entries that the SKUs of a restock had before it. They are served first.
 	// It is 0 in a retry.
 	WaitlistEntries int64 `json:"waitlist_entries,omitzero"`
-	// Warning says that the change or the undo admits waiting buyers, as in [OpeningCheck], or that an effect could not
-	// be checked. It is set only in a dry run.
+	// Warning says that the change or the undo does nothing, or more than you probably meant. For example, it selects no
+	// SKU, or admits waiting buyers as in [OpeningCheck]. The text is for people, and can change.
 	Warning string `json:"warning,omitempty"`
+	// Unchecked reports whether a dry run could not check one of its effects, which Warning then names.
+	Unchecked bool `json:"unchecked,omitzero"`
 	// Divergence is [OpeningCheck.Divergence] for the change or the undo. It is set only in a dry run.
 	Divergence string `json:"divergence,omitempty"`
 	// OldWaitlist is [OpeningCheck.OldWaitlist] for the change or the undo. It is set only in a dry run.

@@ -151,6 +151,8 @@ const (
 	// ImportWarningShippedIgnored means that the parameter shipped does not apply to a SKU with committed units, because
 	// the SKU has reported shipments.
 	ImportWarningShippedIgnored = "shipped-ignored"
+	// ImportWarningFutureCutoff means that the parameter shipped is a few hours ahead, which suggests a wrong time zone.
+	ImportWarningFutureCutoff = "future-cutoff"
 )
 
 // ImportSummary summarizes the result of an import, or the expected result of a dry run.

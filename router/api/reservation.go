@@ -162,6 +162,9 @@ type Reservation struct {
 	// Truncated reports whether the lists of lines were cut to the first 32 SKUs, to keep the response to a
 	// batch small. Get the reservation to read all of its lines.
 	Truncated bool `json:"truncated,omitzero"`
+	// Warning says that a return or a shipment did less than you probably meant, and what to do. It is set only in
+	// the response to that action. The text is for people, and can change.
+	Warning string `json:"warning,omitempty"`
 }
 
 // LateReturn is the response to a shipment or return after the retention period, when only a compact record
@@ -178,6 +181,8 @@ type LateReturn struct {
 	Shipped []Line `json:"shipped,omitempty"`
 	// Returned lists the units that have been returned so far, including units that an exchange replaced.
 	Returned []Line `json:"returned,omitempty"`
+	// Warning is [Reservation.Warning].
+	Warning string `json:"warning,omitempty"`
 }
 
 // WaitlistRequest adds a buyer to the waitlist of a SKU. It creates a reservation with [StatusWaiting]. When

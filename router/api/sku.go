@@ -271,8 +271,8 @@ type SKU struct {
 	Effect
 }
 
-// Effect reports whether a change has reached all shards. The change is durable in either case. Shards that
-// are unreachable apply it when they become reachable again.
+// Effect reports whether a change has reached all shards, and whether it needs attention. The change is durable in
+// either case. Shards that are unreachable apply it when they become reachable again.
 type Effect struct {
 	// EffectiveAt is the time by which all shards had applied a policy change, pause or resume. It is set only
 	// in the response to such a change, and only if no shard is pending.
@@ -281,6 +281,9 @@ type Effect struct {
 	// change is durable and reaches them when they are reachable again. It is set only in the response to such a
 	// change.
 	PendingShards []int `json:"pending_shards,omitempty"`
+	// Warning says that the change did nothing, or more than you probably meant, and what to do. It is set only in the
+	// response to a change of a SKU. The text is for people, and can change.
+	Warning string `json:"warning,omitempty"`
 }
 
 // SKUVersion identifies the version of a SKU after a change. The server returns it instead of a full [SKU] if

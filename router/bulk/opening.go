@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -15,6 +16,21 @@ import (
 
 // This file passes the forecasts of changes to package opening.
 
+// MayAdmitBuyers reports whether the action is of a kind that can admit waiting buyers.
+func (a *Action) MayAdmitBuyers() bool {
+	return a.resumes() || setsAny(a.Rules, "sale_starts_at", "draw_seconds", "sale_ends_at", "require_token")
+}
+
+// UndoMayAdmitBuyers is MayAdmitBuyers for the undo of the action.
+func (a *Action) UndoMayAdmitBuyers() bool {
+	if a.Paused != nil {
+		return *a.Paused
+	}
+	return a.Import || a.MayAdmitBuyers()
+}
+
+func (a *Action) resumes() bool { return a.Paused != nil && !*a.Paused }
+
 // CheckOpening reports whether an action would admit waiting buyers of the given SKUs, or make their limit groups
 // diverge. It changes nothing, and ignores the SKUs that the action would reject.
 func CheckOpening(ctx context.Context, r *router.Router, action Action, skus []string) (api.OpeningCheck, error) {
@@ -24,9 +40,9 @@ func CheckOpening(ctx context.Context, r *router.Router, action Action, skus []s
 		}
 	}
 	switch {
-	case action.Paused != nil && !*action.Paused:
+	case action.resumes():
 		return checkForecasts(ctx, r, skus, func(f *forecast) { f.setPaused(false) })
-	case setsAny(action.Rules, "sale_starts_at", "draw_seconds", "sale_ends_at", "require_token"):
+	case action.MayAdmitBuyers():
 		return checkForecasts(ctx, r, skus, applyRules)
 	case setsAny(action.Rules, "max_per_buyer", "limit_group"):
 		if check, err := checkForecasts(ctx, r, skus, applyRules); err == nil {
@@ -35,6 +51,22 @@ func CheckOpening(ctx context.Context, r *router.Router, action Action, skus []s
 		return api.OpeningCheck{Divergence: opening.GroupsNotCompared}, nil // These rules let no buyer reserve.
 	}
 	return api.OpeningCheck{}, nil
+}
+
+// CheckAppliedChange returns the warning for a change of one SKU that has admitted waiting buyers at the given time, or "".
+// previous is the SKU before the change, or nil if the change has created it.
+func CheckAppliedChange(ctx context.Context, r *router.Router, previous *allocator.BucketReport, current *router.Stock, at api.Time) string {
+	stock := *current
+	stock.AsOf = at.Time()
+	after := newForecast(r, &stock)
+	var all openings
+	if previous == nil {
+		all.report.Add(opening.CheckCreation(after.sale(), at), after.sku(), after.reservableUnits())
+	} else {
+		all.add(newForecast(r, &router.Stock{Anchor: previous, AsOf: stock.AsOf}), after)
+		_ = all.finishRound(ctx, r) // The change has succeeded, even if the components of a bundle cannot be read.
+	}
+	return all.report.Document().Warning
 }
 
 // setsAny reports whether rules contain one of the named fields.
@@ -94,7 +126,13 @@ type openings struct {
 	report         opening.Report
 	groups         opening.GroupCheck
 	waitlists      opening.OldWaitlists
-	resumedBundles []*forecast // The current state of the bundles whose components are not checked yet.
+	resumedBundles []resumedBundle // The bundles whose components are not checked yet.
+}
+
+// resumedBundle is a bundle that a change resumes or reopens.
+type resumedBundle struct {
+	before   *forecast
+	ownCause opening.Cause // It applies unless a component has an interrupted draw.
 }
 
 // add checks the change of one SKU. The report is complete only after finishRound.
@@ -108,9 +146,11 @@ func (o *openings) add(before, after *forecast) {
 		o.waitlists.Add(after.sku(), after.stock.WaitlistEntries())
 	}
 	cause := opening.Check(before.sale(), after.sale(), now)
-	o.report.Add(cause, after.sku(), after.reservableUnits())
-	if cause == opening.None && before.stock.Anchor.Policy.IsBundle && !before.isOpen() && after.isOpen() {
-		o.resumedBundles = append(o.resumedBundles, before)
+	opensBundle := before.stock.Anchor.Policy.IsBundle && !before.isOpen() && after.isOpen()
+	if opensBundle && (cause == opening.None || cause == opening.Reopens) {
+		o.resumedBundles = append(o.resumedBundles, resumedBundle{before, cause})
+	} else {
+		o.report.Add(cause, after.sku(), after.reservableUnits())
 	}
 }
 
@@ -118,9 +158,9 @@ func (o *openings) add(before, after *forecast) {
 func (o *openings) finishRound(ctx context.Context, r *router.Router) error {
 	bundlesByComponent := make(map[allocator.SKU][]*forecast)
 	for _, bundle := range o.resumedBundles {
-		for _, component := range bundle.policy.Components {
+		for _, component := range bundle.before.policy.Components {
 			sku := allocator.SKU(component.SKU)
-			bundlesByComponent[sku] = append(bundlesByComponent[sku], bundle)
+			bundlesByComponent[sku] = append(bundlesByComponent[sku], bundle.before)
 		}
 	}
 	causes := make(map[*forecast]opening.Cause)
@@ -132,14 +172,11 @@ func (o *openings) finishRound(ctx context.Context, r *router.Router) error {
 			}
 		}
 	})
-	if err != nil {
-		return err
-	}
 	for _, bundle := range o.resumedBundles {
-		o.report.Add(causes[bundle], bundle.sku(), 0)
+		o.report.Add(cmp.Or(causes[bundle.before], bundle.ownCause), bundle.before.sku(), 0)
 	}
 	o.resumedBundles = nil
-	return nil
+	return err
 }
 
 func (f *forecast) sale() *opening.Sale {

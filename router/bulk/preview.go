@@ -100,9 +100,10 @@ func (f *forecast) unitsOnSale() int64 {
 	return f.reservableUnits()
 }
 
-// reservableUnits returns the SKU's own units that buyers can reserve while its sale is open.
+// reservableUnits returns the SKU's own units that buyers can reserve while its sale is open. It returns 0 if only the
+// SKU's anchor was read.
 func (f *forecast) reservableUnits() int64 {
-	if policy := &f.stock.Anchor.Policy; policy.IsBundle || policy.Untracked {
+	if policy := &f.stock.Anchor.Policy; policy.IsBundle || policy.Untracked || len(f.stock.Cut) == 0 {
 		return 0
 	}
 	return max(0, f.freeUnits()+f.policy.BackorderLimit)

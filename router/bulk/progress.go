@@ -6,6 +6,7 @@ import (
 
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/router/warnings"
 )
 
 const (
@@ -44,6 +45,20 @@ func (p *Progress) Begin(skus []string) {
 	p.Result.SKUs = append([]string{}, skus[:min(len(skus), maxListedSKUs)]...)
 	p.Result.Reasons = []api.BulkReason{}
 	p.OnRound()
+}
+
+// AddWarning adds a warning, which may be empty, to the result.
+func (p *Progress) AddWarning(warning string) {
+	p.Result.Warning = warnings.Join(p.Result.Warning, warning)
+}
+
+// UnreadSKUs is the usual cause for AddUnchecked.
+const UnreadSKUs = "it could not read all SKUs"
+
+// AddUnchecked warns that a dry run could not answer a question, such as "whether this change leaves a shortfall".
+func (p *Progress) AddUnchecked(question, cause string) {
+	p.Result.Unchecked = true
+	p.AddWarning("Stockade could not check " + question + ", because " + cause + ".")
 }
 
 // addDone counts a SKU that was changed or needed no change.

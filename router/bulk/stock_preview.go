@@ -27,11 +27,11 @@ func PreviewStock(ctx context.Context, r *router.Router, action Action, skus []s
 	if err == nil {
 		return
 	}
-	cause := "it could not read all SKUs"
+	cause := UnreadSKUs
 	if _, isOlder := errors.AsType[*router.UnknownToOlderNode](err); isOlder {
 		cause = "some nodes run an earlier release"
 	}
-	progress.Result.Warning = "Stockade could not check " + question + ", because " + cause + "."
+	progress.AddUnchecked(question, cause)
 }
 
 // previewShipments returns the stock after the units that were sold before a time have been marked as shipped. It

@@ -68,6 +68,7 @@ func (c *call) authorizeActionsInHalfTime(items []api.Action) {
 func (c *call) submitActions(items []api.Action, finished chan struct{}) router.PendingRequest {
 	valid, indexes := admitValidItems(c, items)
 	response := c.newBatchResponse(len(items), indexes, http.StatusOK)
+	response.actions = items
 	response.finished = finished
 	response.originOf = func(i int) problems.Origin {
 		a := &items[i]

@@ -11,6 +11,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/router/warnings"
 )
 
 // batchResponse collects the outcomes of a batch of reservations or actions, and writes one result per item in the
@@ -24,6 +25,7 @@ type batchResponse struct {
 	successStatus int
 	originOf      func(index int) problems.Origin
 	reserveItems  []api.ReserveBatchItem // It is nil for a batch of actions.
+	actions       []api.Action           // It is nil for other batches.
 	entries       []batchEntry
 	indexes       []int         // The index in entries of each item that was submitted to the router.
 	finished      chan struct{} // If it is not nil, it is closed when all items have ended.
@@ -188,7 +190,7 @@ func (r *batchResponse) appendResult(b []byte, index int, truncate bool) ([]byte
 		} else {
 			c.recordInSalesHistory(request, codeOK, outcome)
 		}
-		return r.appendSuccess(b, outcome, truncate), nil
+		return r.appendSuccess(b, index, truncate), nil
 	}
 	p := problems.Describe(outcome.Err, r.originOf(index))
 	code := c.recordedCode(p.Code)
@@ -211,7 +213,8 @@ func appendProblemResult(b []byte, p *api.Problem) []byte {
 }
 
 // appendSuccess appends the result of an item that succeeded.
-func (r *batchResponse) appendSuccess(b []byte, outcome *router.BatchOutcome, truncate bool) []byte {
+func (r *batchResponse) appendSuccess(b []byte, index int, truncate bool) []byte {
+	outcome := &r.entries[index].outcome
 	b = strconv.AppendInt(append(b, `{"status":`...), int64(r.successStatus), 10)
 	if outcome.Replayed {
 		b = append(b, `,"replayed":true`...)
@@ -222,6 +225,9 @@ func (r *batchResponse) appendSuccess(b []byte, outcome *router.BatchOutcome, tr
 		b = appendTruncatedMarker(appendReservation(b, r.call.idSalt, &truncated))
 	} else {
 		b = appendReservation(b, r.call.idSalt, &outcome.Reservation)
+	}
+	if r.actions != nil {
+		b = appendWarning(b, warnings.OrderActionOf(&r.actions[index]).Warning(&outcome.Reservation))
 	}
 	return append(b, '}')
 }

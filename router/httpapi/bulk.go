@@ -14,6 +14,8 @@ import (
 	"stockade/router/api"
 	"stockade/router/bulk"
 	"stockade/router/httpapi/input"
+	"stockade/router/opening"
+	"stockade/router/warnings"
 )
 
 // This file contains the handlers for bulk changes. Package bulk applies and undoes the changes.
@@ -92,8 +94,7 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	}
 	skus, err := change.SelectSKUs(ctx, body, func() ([]string, error) {
 		// From format 6 on, only a new change is checked, so that a retry still works after the sale has started.
-		// A start in the past is probably a typo, such as the wrong year.
-		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.Router.LogTime().Add(-time.Minute)) {
+		if opening.IsStartInPast(rules.SaleStartsAt, api.TimeOf(c.Router.LogTime())) {
 			return nil, &router.Invalid{Errors: []api.FieldError{api.FieldAt("/rules/sale_starts_at", "is in the past, so the SKUs would go on sale immediately: if that is intended, choose no start time")}}
 		}
 		return c.selectSKUs(ctx, body, memory)
@@ -121,11 +122,12 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	}
 	if c.boolParam("dry_run") {
 		progress.Begin(skus)
-		c.addOpeningWarnings(&progress.Result, detail.Action, skus)
+		c.addOpeningWarnings(progress, detail.Action, skus)
 		bulk.PreviewStock(c.ctx, c.Router, detail.Action, skus, progress)
-		if countsErr != nil && progress.Result.Warning == "" {
-			progress.Result.Warning = "Stockade could not check whether these SKUs were counted recently, because it could not read all SKUs."
+		if countsErr != nil && !progress.Result.Unchecked {
+			progress.AddUnchecked("whether these SKUs were counted recently", bulk.UnreadSKUs)
 		}
+		progress.AddWarning(c.selectionWarning(body, skus))
 		return progress.Finish(), nil
 	}
 	if c.token != nil {
@@ -134,13 +136,19 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	if detail.CanBeUndone() {
 		progress.Result.ID, detail.ID = id, id
 	}
+	var openingWarning string
 	if change.IsFinished() {
 		c.setHeader(headerReplayed, "true")
+	} else {
+		openingWarning = c.bulkOpeningWarning(detail.Action, skus)
 	}
-	err = change.Apply(ctx, body, skus, progress)
+	if err := change.Apply(ctx, body, skus, progress); err != nil {
+		return nil, err
+	}
+	progress.AddWarning(warnings.Join(openingWarning, c.selectionWarning(body, skus)))
 	result := progress.Finish()
 	c.warnIfNotAllPaused(result)
-	return result, err
+	return result, nil
 }
 
 // newBulkMemory returns the account for the memory of a bulk change or an undo. A stop of all sales is never rejected for
@@ -226,7 +234,9 @@ func undoBulkChange(c *call, body *api.UndoRequest) error {
 		progress.OnChange = ignoreChange
 		err = change.PreviewUndo(c.ctx, progress)
 	} else {
+		warning := c.undoOpeningWarning(change, action)
 		err = change.Undo(ctx, progress)
+		progress.AddWarning(warning)
 	}
 	if err != nil {
 		return err

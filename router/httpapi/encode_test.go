@@ -96,6 +96,7 @@ func TestAPIReservationHasAllFields(t *testing.T) {
 	full.PreorderFilledAt = fakeNow
 	converted := router.ReservationDocument(testIDCodec, &full)
 	converted.Truncated = true // Only the response to a batch sets this field.
+	converted.Warning = "w"    // Only the response to an action sets this field.
 	document := reflect.ValueOf(converted)
 	for i := range document.NumField() {
 		if document.Field(i).IsZero() {

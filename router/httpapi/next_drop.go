@@ -1,6 +1,9 @@
 package httpapi
 
-import "stockade/allocator"
+import (
+	"stockade/allocator"
+	"stockade/router/warnings"
+)
 
 // readSKUForLimitReset reads the SKU of the request's path, and checks that the client may reset purchase limits on it.
 // A reset also applies to the other SKUs of its limit group.
@@ -25,6 +28,7 @@ func resetAllBuyers(c *call, _ *struct{}) error {
 	if replayed {
 		c.markReplay()
 	}
+	reset.Warning = bundleWarning(&anchor, warnings.BuyerLimits)
 	return c.writeJSONOrFail(&reset, err)
 }
 
@@ -38,6 +42,9 @@ func clearWaitlist(c *call, _ *struct{}) error {
 		c.markReplay()
 	} else {
 		c.record.auditDetail = map[string]int64{"canceled": cleared.Canceled}
+	}
+	if cleared.Canceled == 0 {
+		cleared.Warning = bundleWarning(c.readSKUForAudit(), warnings.Waitlists)
 	}
 	return c.writeJSONOrFail(&cleared, nil)
 }

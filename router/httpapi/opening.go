@@ -35,13 +35,33 @@ func checkResumeSales(c *call) error {
 
 // addOpeningWarnings adds the warnings to the dry run of a bulk change. The dry run must succeed even if a shard is
 // unreachable, because the change itself works for the SKUs of the other shards.
-func (c *call) addOpeningWarnings(result *api.BulkResult, action bulk.Action, skus []string) {
+func (c *call) addOpeningWarnings(progress *bulk.Progress, action bulk.Action, skus []string) {
 	check, err := bulk.CheckOpening(c.ctx, c.Router, action, skus)
 	if err != nil {
-		check.Warning = "Stockade could not check whether this change admits waiting buyers, because it could not read all SKUs. " +
-			"Repeat the dry run."
+		progress.AddUnchecked("whether this change admits waiting buyers", bulk.UnreadSKUs)
+		progress.AddWarning("Repeat the dry run.")
 	}
-	result.Warning = check.Warning
-	result.Divergence = check.Divergence
-	result.OldWaitlist = check.OldWaitlist
+	progress.AddWarning(check.Warning)
+	progress.Result.Divergence = check.Divergence
+	progress.Result.OldWaitlist = check.OldWaitlist
+}
+
+// bulkOpeningWarning returns the warning for a bulk change that is about to admit waiting buyers. It returns "" if the SKUs
+// cannot be read.
+func (c *call) bulkOpeningWarning(action bulk.Action, skus []string) string {
+	if !action.MayAdmitBuyers() {
+		return ""
+	}
+	check, _ := bulk.CheckOpening(c.ctx, c.Router, action, skus)
+	return check.Warning
+}
+
+// undoOpeningWarning is bulkOpeningWarning for the undo of a change.
+func (c *call) undoOpeningWarning(change bulk.Change, action bulk.Action) string {
+	if !action.UndoMayAdmitBuyers() {
+		return ""
+	}
+	preview := &bulk.Progress{OnChange: ignoreChange, OnUnknownOutcome: func(string) {}, OnRound: func() {}}
+	_ = change.PreviewUndo(c.ctx, preview) // The undo itself reports any error.
+	return preview.Result.Warning
 }

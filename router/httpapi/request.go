@@ -14,6 +14,7 @@ import (
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/budget"
 	"stockade/router/httpapi/input"
+	"stockade/router/warnings"
 )
 
 // request holds the parsed parameters, headers and body of a request, and collects their validation errors. The
@@ -31,7 +32,7 @@ type request struct {
 	ifMatch        uint64 // Zero accepts any version.
 	ifNoneMatch    bool
 	isBulkPause    bool
-	returnFrom     api.ReturnFrom
+	orderAction    warnings.OrderAction
 
 	fieldErrors []api.FieldError // The errors in headers, parameters and the body as a whole.
 	body        *bytes.Buffer

@@ -6,6 +6,7 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/warnings"
 )
 
 // writeReservation responds with the reservation of a result, and marks the response if it is a replay.
@@ -14,6 +15,7 @@ func (c *call) writeReservation(status int, res *allocator.Result) {
 		c.setHeader(headerReplayed, "true")
 	}
 	c.out = appendReservation(c.out[:0], c.idSalt, &res.Reservation)
+	c.out = appendWarning(c.out, c.orderAction.Warning(&res.Reservation))
 	c.write(status, jsonType)
 }
 
@@ -76,7 +78,7 @@ func getReservation(c *call) error {
 // submitAction starts an action on the reservation in the path. The response is written asynchronously.
 func (c *call) submitAction(a api.Action) error {
 	a.ID = c.pathArgs[0]
-	c.returnFrom = a.From
+	c.orderAction = warnings.OrderActionOf(&a)
 	if !c.isRestrictedToPrefix() {
 		c.inFlight = c.Router.ActAsync(c.ctx, &a, c.onReservationResult)
 		return errResponsePending

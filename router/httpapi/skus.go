@@ -14,6 +14,7 @@ import (
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 	"stockade/router/policy"
+	"stockade/router/warnings"
 )
 
 const defaultPageSize = 100
@@ -36,7 +37,8 @@ func putSKU(c *call, body *api.PutSKURequest) error {
 		SKU: c.pathArgs[0], Key: c.idempotencyKey, IfMatch: c.ifMatch, IfNoneMatch: c.ifNoneMatch, PutSKURequest: *body,
 	})
 	c.notePut(previous, &result, err)
-	return c.readBackAndWriteSKU(result, err)
+	result.Warning = c.removedRulesWarning(previous, &result)
+	return c.finishSaleChange(previous, result, err)
 }
 
 // checkSaleStartNotDropped rejects a PUT that drops sale_starts_at or draw_seconds before the sale has opened for all
@@ -78,7 +80,7 @@ func patchSKU(c *call, _ *api.PatchSKURequest) error {
 	})
 	c.notePatch(&result, err)
 	result.Replayed = false // A patch ignores the client's key, so only the router's own attempt can have been replayed.
-	return c.readBackAndWriteSKU(result, err)
+	return c.finishSaleChange(result.Previous, result, err)
 }
 
 // deleteSKU handles DELETE /v1/skus/{sku}.
@@ -162,6 +164,7 @@ func shipSoldUnitsOfSKU(c *call, body *api.ShipSKURequest) error {
 	// The shards store no key for a cutoff in the past, so only the units show that such a request is a retry.
 	hadShipped := isPredicted && units == 0 && previous != nil && previous.ShipmentsReported && body.SoldBefore.Time().Before(began)
 	c.markIfRetry(err == nil && hadShipped)
+	result.Warning = cmp.Or(bundleWarning(previous, warnings.SoldUnits), warnings.CutoffInFuture(body.SoldBefore, api.TimeOf(began)))
 	return c.finishStockChange(previous, stockEffect{shipped: units}, result, err)
 }
 
@@ -185,16 +188,47 @@ func pauseHandler(paused bool) func(*call, *struct{}) error {
 		if err == nil {
 			c.notePause(read, paused, &result)
 		}
-		return c.readBackAndWriteSKU(result, err)
+		if paused {
+			return c.readBackAndWriteSKU(result, err)
+		}
+		return c.finishSaleChange(read, result, err)
 	}
 }
 
-// readBackAndWriteSKU responds with the state of the SKU after a change, or returns the error of the change. If the SKU
-// cannot be read, the change has still succeeded, so the response contains only the SKU's name, version and effect.
+// readBackAndWriteSKU responds with the state of the SKU after a change, or returns the error of the change.
 func (c *call) readBackAndWriteSKU(res router.SKUChangeResult, err error) error {
+	if err == nil {
+		c.writeChangedSKU(&res, c.readBackSKU())
+	}
+	return err
+}
+
+// finishSaleChange is readBackAndWriteSKU for a change that can open a sale. previous is the SKU as it was read before
+// the change, or nil.
+func (c *call) finishSaleChange(previous *allocator.BucketReport, res router.SKUChangeResult, err error) error {
 	if err != nil {
 		return err
 	}
+	stock := c.readBackSKU()
+	res.Warning = warnings.Join(c.openingWarning(&res, previous, stock), res.Warning)
+	c.writeChangedSKU(&res, stock)
+	return nil
+}
+
+// readBackSKU reads the path's SKU from all shards after a change. It returns nil if that fails.
+func (c *call) readBackSKU() *router.Stock {
+	ctx, cancel := context.WithTimeout(c.ctx, c.readBackTimeout())
+	defer cancel()
+	stock, err := c.Router.Stock(ctx, c.pathArgs[0], true)
+	if err != nil {
+		return nil
+	}
+	return &stock
+}
+
+// writeChangedSKU responds to a successful change. If stock is nil, the response contains only the SKU's name, version
+// and effect.
+func (c *call) writeChangedSKU(res *router.SKUChangeResult, stock *router.Stock) {
 	if res.Replayed {
 		c.markReplay()
 	}
@@ -202,19 +236,15 @@ func (c *call) readBackAndWriteSKU(res router.SKUChangeResult, err error) error 
 	if res.Created {
 		status = http.StatusCreated
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, c.readBackTimeout())
-	defer cancel()
-	stock, err := c.Router.Stock(ctx, c.pathArgs[0], true)
-	if err != nil {
+	if stock == nil {
 		c.setETag(res.Version)
 		c.writeJSON(status, res.SKUVersion)
-		return nil
+		return
 	}
 	sku := stock.Document()
 	sku.Effect = res.Effect
 	c.setETag(sku.Version)
 	c.writeJSON(status, sku)
-	return nil
 }
 
 // getSKU handles GET /v1/skus/{sku}.

@@ -89,7 +89,7 @@ func (im *Import) countsAtExportTime(row *stockfile.Row, current *currentSKU) bo
 // validateCount returns the error with which the count route would reject a count. The import must know that before it
 // marks orders as shipped, which it cannot undo.
 func (im *Import) validateCount(row *stockfile.Row, current *currentSKU, count *api.CountItem) error {
-	errs := im.validateTime("/counted_at", count.CountedAt)
+	errs := im.validateTime(router.ValidatePastTime, "/counted_at", count.CountedAt)
 	if detail := input.CheckNumber("counted", count.Counted); detail != "" {
 		errs = append(errs, api.FieldAt("/on_hand", detail))
 	}

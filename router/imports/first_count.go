@@ -10,6 +10,7 @@ import (
 	"stockade/router/api"
 	"stockade/router/bulk"
 	"stockade/router/stockfile"
+	"stockade/router/warnings"
 )
 
 // A count includes the sold units that are still in the warehouse. If a SKU has sales but no reported shipment, the
@@ -75,7 +76,7 @@ func (im *Import) planShipment(s *step) *api.ShipSKURequest {
 	case cutoff == 0:
 		return nil
 	case s.current.isFirstCount():
-		return &api.ShipSKURequest{SoldBefore: cutoff, HappenedAt: cutoff}
+		return &api.ShipSKURequest{SoldBefore: cutoff, HappenedAt: max(cutoff, router.EarliestMovementTime)}
 	}
 	// The cutoff of a recount may precede the previous count, which found the units in the warehouse. A shipment with that
 	// time would put them on sale until the recount is recorded, and would prevent the undo of the recount.
@@ -147,6 +148,17 @@ func (s *step) stockAfterShipment(shipped int64) *api.StockAfterShipment {
 		Committed: committed,
 		Available: max(0, s.After-s.current.levels.Reserved-committed-policy.SafetyStock+policy.BackorderLimit),
 	}
+}
+
+// futureCutoffWarning returns the warning for a first count whose cutoff probably has the wrong time zone, or nil.
+func (im *Import) futureCutoffWarning(s *step) *api.ImportWarning {
+	if s.err != nil || s.Shipment == nil || s.Shipment.Shipped == 0 || im.ShipmentCutoff == cutoffOfAllOrders {
+		return nil
+	}
+	if detail := warnings.CutoffInFuture(im.ShipmentCutoff, im.plannedAt); detail != "" {
+		return &api.ImportWarning{Code: api.ImportWarningFutureCutoff, Detail: detail}
+	}
+	return nil
 }
 
 // undatedCountError returns the error for a count that has only a book inventory, which still includes the

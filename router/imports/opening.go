@@ -6,12 +6,16 @@ import (
 
 	"stockade/router/api"
 	"stockade/router/opening"
+	"stockade/router/stockfile"
 )
 
-// checkOpening describes how a step admits waiting buyers of an existing SKU. It returns nil if the step admits none.
-func (im *Import) checkOpening(s *step) *api.OpeningCheck {
-	if s.err != nil || s.current == nil || s.put == nil {
+// checkOpening describes how a step admits waiting buyers. It returns nil if the step admits none.
+func (im *Import) checkOpening(row *stockfile.Row, s *step) *api.OpeningCheck {
+	if s.err != nil || s.put == nil {
 		return nil
+	}
+	if s.current == nil {
+		return im.checkCreation(row, s)
 	}
 	before := opening.Sale{
 		PolicyRequest: s.current.policy.PolicyRequest,
@@ -21,13 +25,25 @@ func (im *Import) checkOpening(s *step) *api.OpeningCheck {
 	}
 	after := before
 	after.PolicyRequest = s.put.PolicyRequest
-	cause := opening.Check(&before, &after, s.current.asOf)
+	unsold := s.After + s.shippedUnits() - s.current.levels.Reserved - s.current.levels.Committed
+	return s.describeOpening(opening.Check(&before, &after, s.current.asOf), unsold)
+}
+
+// checkCreation is checkOpening for a new SKU. An export has the starts of sales that have really opened.
+func (im *Import) checkCreation(row *stockfile.Row, s *step) *api.OpeningCheck {
+	if row.ExportedAt != 0 || row.ExportedOnHand != nil {
+		return nil
+	}
+	return s.describeOpening(opening.CheckCreation(&opening.Sale{PolicyRequest: s.put.PolicyRequest}, im.plannedAt), s.After)
+}
+
+// describeOpening returns the check of a step that leaves the given units on hand neither reserved nor sold.
+func (s *step) describeOpening(cause opening.Cause, unsold int64) *api.OpeningCheck {
 	if cause == opening.None {
 		return nil
 	}
-	freeUnits := s.After + s.shippedUnits() - s.current.levels.Reserved - s.current.levels.Committed - s.put.SafetyStock
 	var report opening.Report
-	report.Add(cause, s.put.SKU, max(0, freeUnits+s.put.BackorderLimit))
+	report.Add(cause, s.put.SKU, max(0, unsold-s.put.SafetyStock+s.put.BackorderLimit))
 	return new(report.Document())
 }
 

@@ -192,17 +192,17 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	return nil
 }
 
-// validateTimeParameters returns an error for each parameter whose time is in the future. Released scripts may pass
-// such a time for shipped, and expect counted_at to reject only the rows that use it.
+// validateTimeParameters returns an error for each parameter with an impossible time. Released scripts may pass
+// a future time for shipped, and expect counted_at to reject only the rows that use it.
 func (im *Import) validateTimeParameters(now api.Time) (errs []api.FieldError) {
-	check := func(parameter string, at api.Time) {
-		for _, err := range router.ValidateMovementTime("", at, now) {
+	add := func(parameter string, found []api.FieldError) {
+		for _, err := range found {
 			errs = append(errs, api.FieldError{Parameter: parameter, Detail: err.Detail})
 		}
 	}
-	check("happened_at", im.DefaultHappenedAt)
+	add("happened_at", router.ValidateMovementTime("", im.DefaultHappenedAt, now))
 	if im.RecountCutoff != cutoffOfAllOrders {
-		check("recount_shipped", im.RecountCutoff)
+		add("recount_shipped", router.ValidatePastTime("", im.RecountCutoff, now))
 	}
 	return errs
 }
@@ -373,11 +373,11 @@ func (im *Import) validatePut(put *api.PutSKURequest) []api.FieldError {
 }
 
 // validateTime returns the errors that the single routes report for the time of a count or a restock.
-func (im *Import) validateTime(field string, at api.Time) []api.FieldError {
+func (im *Import) validateTime(validate func(field string, at, now api.Time) []api.FieldError, field string, at api.Time) []api.FieldError {
 	if im.Router == nil { // The CLI does not have the cluster's clock.
 		return nil
 	}
-	return router.ValidateMovementTime(field, at, im.plannedAt)
+	return validate(field, at, im.plannedAt)
 }
 
 // checkClusterFormat returns an error if the cluster's format does not support a new SKU or a new policy. The router

@@ -61,7 +61,7 @@ func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) 
 		return &router.Rejection{Code: allocator.CodeSKUHasComponents, SKU: allocator.SKU(row.SKU)}
 	}
 	happenedAt := cmp.Or(row.HappenedAt, im.DefaultHappenedAt)
-	if errs := im.validateTime("/happened_at", happenedAt); errs != nil {
+	if errs := im.validateTime(router.ValidateMovementTime, "/happened_at", happenedAt); errs != nil {
 		return &router.Invalid{Errors: row.AddColumnNames(errs)}
 	}
 	s.restock = &api.RestockRequest{Quantity: *row.InitialOrRestockUnits, Reference: im.RestockReference, HappenedAt: happenedAt}

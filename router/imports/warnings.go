@@ -30,8 +30,8 @@ func (im *Import) addWarnings(ctx context.Context) {
 					" only in case, and has its own stock.",
 			}
 		}
-		s.Warning = im.firstWarning(row, &s.ImportResult)
-		s.Opening = im.checkOpening(s)
+		s.Warning = cmp.Or(im.futureCutoffWarning(s), im.firstWarning(row, &s.ImportResult))
+		s.Opening = im.checkOpening(row, s)
 		s.checkWaitlist()
 	}
 	im.checkLimitGroups(ctx)

@@ -1,12 +1,16 @@
 // Package opening decides whether a change admits buyers who are waiting for a sale or for their turn in a draw. The
-// fastest of those buyers would get the units. Every preview of a policy change, a resume, an import or an undo uses this
-// check. The check only warns, because such a change can be intended.
+// fastest of those buyers would get the units. Every policy change, resume, import and undo uses this check, and so does
+// its preview. The check only warns, because such a change can be intended.
 //
-// The same previews use GroupCheck, which warns if the SKUs of a limit group would differ in their limit, start or draw,
+// The previews also use GroupCheck, which warns if the SKUs of a limit group would differ in their limit, start or draw,
 // and OldWaitlists, which warns if a waitlist would be served ahead of a new sale.
 package opening
 
-import "stockade/router/api"
+import (
+	"time"
+
+	"stockade/router/api"
+)
 
 // Sale is the part of a SKU's state that decides when buyers are admitted.
 type Sale struct {
@@ -44,6 +48,8 @@ const (
 	RemovesDraw             // A sale that starts in the future loses its draw.
 	InterruptedDraw         // Sales resume after turns have passed, or an ended sale with a draw reopens.
 	InterruptedBundle       // A bundle is resumed or reopened after turns have passed in the draw of a component.
+	Reopens                 // An ended sale without a draw reopens at once.
+	StartsInPast            // A new SKU has a start in the past.
 	SkipsWaitingRoom        // Reservations no longer need a purchase token.
 	causeCount
 )
@@ -58,6 +64,19 @@ func Check(before, after *Sale, now api.Time) Cause {
 		return SkipsWaitingRoom
 	}
 	return cause
+}
+
+// CheckCreation is Check for a new SKU.
+func CheckCreation(created *Sale, now api.Time) Cause {
+	if IsStartInPast(created.SaleStartsAt, now) && !created.hasEnded(now) {
+		return StartsInPast
+	}
+	return None
+}
+
+// IsStartInPast reports whether a new start is too long ago to mean "now". It is then probably a typo, such as the wrong year.
+func IsStartInPast(start, now api.Time) bool {
+	return start != 0 && start.Time().Before(now.Time().Add(-time.Minute))
 }
 
 // CheckComponent is Check for opening a paused or ended bundle, whose buyers also need their turns for a component. For a
@@ -93,6 +112,8 @@ func checkSchedule(before, after *Sale, now api.Time) Cause {
 		return OpensEarly
 	case hadEnded && (before.DrawSeconds != 0 || after.DrawSeconds != 0):
 		return InterruptedDraw // Even after a complete draw, buyers may be waiting for the next one.
+	case hadEnded:
+		return Reopens
 	case buyersWait && after.DrawSeconds != 0 && resumes(before, after):
 		return InterruptedDraw
 	}

@@ -63,7 +63,7 @@ func TestCheck(t *testing.T) {
 		"reopen a sale after its draw":   {ending(finished, -10), ending(finished, 999), InterruptedDraw},
 		"reopen and remove the draw":     {ending(finished, -10), sale(-100, 0), InterruptedDraw},
 		"reopen with a future start":     {ending(finished, -10), scheduled, None},
-		"reopen a sale without a draw":   {ending(Sale{}, -10), Sale{}, None},
+		"reopen a sale without a draw":   {ending(Sale{}, -10), Sale{}, Reopens},
 		"extend an open sale":            {ending(finished, 10), finished, None},
 		"pause":                          {running, paused(running), None},
 		"resume without a draw":          {paused(Sale{}), Sale{}, None},

@@ -174,7 +174,7 @@ func (b *browser) checkReopeningAfterCallOff() {
 	b.clickButton("Edit policy")
 	b.fill("dialog [name=sale_ends_at]", "2099-01-05T20:00")
 	b.clickButton("Save")
-	b.waitForText("reopens the ended sale of 1 SKU at once")
+	b.waitForText("reopens the ended sale of")
 	b.clickButton("Cancel")
 	b.expectRacerStatus("ended")
 	b.clickButton("Cancel")

@@ -22,8 +22,12 @@ func WithAPIFlags(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// FetchAndPrint sends a request to the admin API and prints the response with PrintResponse.
+// FetchAndPrint sends a request to the admin API and prints the response with PrintResponse. For a change, it also
+// reports the warnings, as SendChange does.
 func FetchAndPrint[T any](cmd *cobra.Command, r admin.Request, show func(io.Writer, *T)) error {
+	if r.Method != http.MethodGet {
+		return SendChange(cmd, CallAPI, r, ChangeCheck{}, show)
+	}
 	body, err := CallAPI(cmd, r)
 	if err != nil {
 		return err

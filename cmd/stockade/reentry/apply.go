@@ -13,6 +13,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/reentry/missing"
 	"stockade/internal/concurrent"
+	"stockade/router"
 	"stockade/router/api"
 )
 
@@ -167,10 +168,19 @@ func (r *run) changeStock(ctx context.Context, step string, isSelected func(unit
 func stockChangeRequest(c *missing.StockChange) admin.Request {
 	key := keyPrefix + c.ID
 	if c.Kind == missing.KindRestock {
-		return post(skuPath(c.SKU, "/restock"), key, api.RestockRequest{Quantity: c.Units, Reference: c.Reference, HappenedAt: c.At})
+		return post(skuPath(c.SKU, "/restock"), key, api.RestockRequest{Quantity: c.Units, Reference: c.Reference, HappenedAt: movementTime(c.At)})
 	}
 	reason := cmp.Or(c.Reference, "Re-entered after a restore")
-	return post(skuPath(c.SKU, "/adjust"), key, api.AdjustRequest{Delta: c.Units, Reason: reason, AllowNegative: true, HappenedAt: c.At})
+	return post(skuPath(c.SKU, "/adjust"), key, api.AdjustRequest{Delta: c.Units, Reason: reason, AllowNegative: true, HappenedAt: movementTime(c.At)})
+}
+
+// movementTime returns the time with which a movement is re-entered. Earlier releases accepted times that the API now
+// rejects. The earliest valid time also precedes every count, so it has the same effect.
+func movementTime(original api.Time) api.Time {
+	if original == 0 {
+		return 0
+	}
+	return max(original, router.EarliestMovementTime)
 }
 
 // eraseBuyers repeats the erasures one at a time, because each of them scans all shards.

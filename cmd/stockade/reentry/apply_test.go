@@ -16,6 +16,7 @@ import (
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm"
+	"stockade/router"
 	"stockade/router/api"
 )
 
@@ -446,12 +447,14 @@ func TestIncompleteErasureIsUnresolved(t *testing.T) {
 }
 
 func TestMovementsAreSentWithTheirTime(t *testing.T) {
+	const start = router.EarliestMovementTime
 	s := newScenario(map[string]int64{"tee": 5})
 	s.stockChange(missing.KindRestock, "tee", 2)
 	s.stockChange(missing.KindAdjust, "tee", -1)
-	s.StockChanges[0].At, s.StockChanges[1].At = 1, 2
+	s.StockChanges[0].At = 1 // An earlier release has accepted this time.
+	s.StockChanges[1].At = start + 2
 	o := s.order("a", "", missing.OrderLine{SKU: "tee", Sold: 3, Shipped: 2, ReturnedShipped: 1, ReturnedUnshipped: 1})
-	o.ShippedAt, o.ReturnedAt = 3, 4
+	o.ShippedAt, o.ReturnedAt = start+3, start+4
 	sent := make(map[string]api.Time)
 	s.intercept = func(r admin.Request, apply func() ([]byte, error)) ([]byte, error) {
 		switch body := r.Body.(type) {
@@ -465,7 +468,7 @@ func TestMovementsAreSentWithTheirTime(t *testing.T) {
 		return apply()
 	}
 	s.mustApply(t)
-	want := map[string]api.Time{"restock": 1, "adjust": 2, "ship ": 3, "return shipped": 4, "return unshipped": 0}
+	want := map[string]api.Time{"restock": start, "adjust": start + 2, "ship ": start + 3, "return shipped": start + 4, "return unshipped": 0}
 	if !reflect.DeepEqual(sent, want) {
 		t.Errorf("the requests have the times %v, want %v", sent, want)
 	}

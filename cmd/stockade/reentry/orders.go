@@ -224,7 +224,7 @@ func (r *run) shipAndReturn(ctx context.Context, orders []*order) error {
 			if lines := o.lines(m.units); o.exists() && len(lines) > 0 {
 				moved = append(moved, o)
 				actions = append(actions, api.Action{
-					Op: m.op, ID: o.newID, Lines: lines, From: m.from, HappenedAt: m.at(o), IdempotencyKey: keyPrefix + o.ID + m.keySuffix,
+					Op: m.op, ID: o.newID, Lines: lines, From: m.from, HappenedAt: movementTime(m.at(o)), IdempotencyKey: keyPrefix + o.ID + m.keySuffix,
 				})
 			}
 		}

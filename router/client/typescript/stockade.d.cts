@@ -313,10 +313,12 @@ export interface BulkResult {
    */
   untimed_counts?: number
   /**
-   * Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could not
-   * be checked. Present only in a dry run.
+   * Says that the change or the undo does nothing, or more than you probably meant, and what to do. For example, it
+   * selects no SKU, or admits waiting buyers.
    */
   warning?: string
+  /** `true` if a dry run could not check one of its effects, which `warning` then names. */
+  unchecked?: boolean
   /**
    * Says that the change or the undo makes the SKUs of a limit group differ, as `POST /v1/bulk/check` does. Present
    * only in a dry run.
@@ -390,6 +392,8 @@ export interface ClearedWaitlist {
    * again.
    */
   pending_shards?: number[]
+  /** Says that the request had no effect, because the SKU is a bundle, and names the components. */
+  warning?: string
 }
 
 /** One component of a bundle. */
@@ -718,6 +722,11 @@ export interface LateReturn {
   shipped?: HeldLine[]
   /** The units that have been returned so far, including units that an exchange replaced. */
   returned?: HeldLine[]
+  /**
+   * Says that a return or a shipment did less than you probably meant, and what to do. Present only in the response to
+   * that action.
+   */
+  warning?: string
 }
 
 /** A quantity of one SKU. */
@@ -1021,6 +1030,11 @@ export interface Reservation {
    * that response has reached 4 MiB. Get the reservation to read all of its lines.
    */
   truncated?: boolean
+  /**
+   * Says that a return or a shipment did less than you probably meant, and what to do. Present only in the response to
+   * that action.
+   */
+  warning?: string
 }
 
 /** One page of reservations. */
@@ -1086,6 +1100,8 @@ export interface ResetBuyers {
    * is needed.
    */
   pending_shards?: number[]
+  /** Says that the request had no effect, because the SKU is a bundle, and names the components. */
+  warning?: string
 }
 
 /** A quantity of one SKU in a return. */
@@ -1232,6 +1248,11 @@ export interface SKU {
    * Absent for all other SKUs.
    */
   tracked?: boolean
+  /**
+   * Says that a change did nothing, or more than you probably meant, and what to do. Present only in the response to
+   * that change.
+   */
+  warning?: string
 }
 
 /** A list of SKUs. */
@@ -1412,6 +1433,11 @@ export interface SKUVersion {
    * them when they are reachable again. Present only in the response to such a change.
    */
   pending_shards?: number[]
+  /**
+   * Says that a change did nothing, or more than you probably meant, and what to do. Present only in the response to
+   * that change.
+   */
+  warning?: string
 }
 
 /** One page of sales totals. */
@@ -1594,7 +1620,10 @@ export interface ExtendRequest {
 export interface ChangeRequest {
   /** The ID of the reservation. */
   id: string
-  /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
+  /**
+   * Applies the request only if the current version matches this `ETag` value. `*` matches any version. Operations that
+   * do not list this header do not check it.
+   */
   if_match?: string | undefined
   /** The complete new cart. Lines that are omitted or have quantity 0 are released. */
   lines?: CartLine[] | undefined
@@ -1624,7 +1653,10 @@ export interface ConfirmRequest {
    * one for its own retries.
    */
   key?: string | undefined
-  /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
+  /**
+   * Applies the request only if the current version matches this `ETag` value. `*` matches any version. Operations that
+   * do not list this header do not check it.
+   */
   if_match?: string | undefined
 }
 
@@ -1966,7 +1998,10 @@ export interface PutSkuRequest {
    * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
-  /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
+  /**
+   * Applies the request only if the current version matches this `ETag` value. `*` matches any version. Operations that
+   * do not list this header do not check it.
+   */
   if_match?: string | undefined
   /** Set to `*` to create the resource only if it does not exist. */
   if_none_match?: '*' | undefined
@@ -2078,7 +2113,10 @@ export interface PatchSkuRequest {
    * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
-  /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
+  /**
+   * Applies the request only if the current version matches this `ETag` value. `*` matches any version. Operations that
+   * do not list this header do not check it.
+   */
   if_match?: string | undefined
   /** The number of units that are withheld from sale. */
   safety_stock?: number | null | undefined
@@ -2173,7 +2211,10 @@ export interface DeleteSkuRequest {
    * `a/b` becomes `~YS9i`. The base64url padding is optional.
    */
   sku: string
-  /** Applies the request only if the current version matches this `ETag` value. `*` matches any version. */
+  /**
+   * Applies the request only if the current version matches this `ETag` value. `*` matches any version. Operations that
+   * do not list this header do not check it.
+   */
   if_match?: string | undefined
 }
 
@@ -2991,6 +3032,9 @@ export class Stockade {
    * shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
    * subtracted from `on_hand` twice: once by the count and once by the shipment.
    *
+   * If the whole order was canceled before, a request without `lines` records nothing, and its response has a
+   * `warning`.
+   *
    * `lines` is required in two cases:
    *
    * - The reservation still has backordered units.
@@ -3017,6 +3061,9 @@ export class Stockade {
    * shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
    * subtracted from `on_hand` twice: once by the count and once by the shipment.
    *
+   * If the whole order was canceled before, a request without `lines` records nothing, and its response has a
+   * `warning`.
+   *
    * `lines` is required in two cases:
    *
    * - The reservation still has backordered units.
@@ -3041,7 +3088,8 @@ export class Stockade {
    * the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`. They do
    * not become available. To refund the buyer, record a return instead.
    *
-   * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned.
+   * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned. Such a request
+   * succeeds and uses up its key even if nothing has shipped. With `lines`, it gets 400 instead.
    *
    * `happened_at` is required, so that an inventory count since then does not include the units twice. For a shipment
    * that never left the warehouse, send the time of the shipment. For a shipment that came back, send the time of its
@@ -3063,7 +3111,8 @@ export class Stockade {
    * the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`. They do
    * not become available. To refund the buyer, record a return instead.
    *
-   * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned.
+   * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned. Such a request
+   * succeeds and uses up its key even if nothing has shipped. With `lines`, it gets 400 instead.
    *
    * `happened_at` is required, so that an inventory count since then does not include the units twice. For a shipment
    * that never left the warehouse, send the time of the shipment. For a shipment that came back, send the time of its
@@ -3088,6 +3137,10 @@ export class Stockade {
    *
    * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
    * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+   *
+   * With `from` but without `lines`, the return takes only the units of that kind, and succeeds even if there are none.
+   * If units stay sold, the response has a `warning`, and a later attempt needs a new key. With `lines`, a return that
+   * precedes the report of its shipment gets 400, and you can retry it with the same key.
    *
    * To put shipped units into another SKU, such as another location, set `restock_sku` on their line, and send
    * `happened_at`. Stockade records the return first, and then restocks that SKU. If the request fails with a temporary
@@ -3114,6 +3167,10 @@ export class Stockade {
    *
    * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
    * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+   *
+   * With `from` but without `lines`, the return takes only the units of that kind, and succeeds even if there are none.
+   * If units stay sold, the response has a `warning`, and a later attempt needs a new key. With `lines`, a return that
+   * precedes the report of its shipment gets 400, and you can retry it with the same key.
    *
    * To put shipped units into another SKU, such as another location, set `restock_sku` on their line, and send
    * `happened_at`. Stockade records the return first, and then restocks that SKU. If the request fails with a temporary
@@ -3346,8 +3403,9 @@ export class Stockade {
    *
    * - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
    *   `If-None-Match: *` to make sure that no existing SKU is replaced.
-   * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU stays
-   *   paused. To change only some fields, use `PATCH`.
+   * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Unless you send
+   *   `If-Match`, the response names those fields in `warning`. A paused SKU stays paused. To change only some fields,
+   *   use `PATCH`.
    *
    * If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately. To
    * prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the same
@@ -3378,8 +3436,9 @@ export class Stockade {
    *
    * - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
    *   `If-None-Match: *` to make sure that no existing SKU is replaced.
-   * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU stays
-   *   paused. To change only some fields, use `PATCH`.
+   * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Unless you send
+   *   `If-Match`, the response names those fields in `warning`. A paused SKU stays paused. To change only some fields,
+   *   use `PATCH`.
    *
    * If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately. To
    * prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the same
@@ -3417,8 +3476,9 @@ export class Stockade {
    * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
    * the change as soon as they are reachable.
    *
-   * **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns 412
-   * because the version has changed.
+   * **Idempotency.** This operation ignores an idempotency key. A retry sets the same values again, even if another
+   * client has changed them in between. To prevent that, send `If-Match`. The retry of a successful update then returns
+   * 412, because the version has changed.
    */
   patchSku(sku: string, request?: Omit<PatchSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -3434,8 +3494,9 @@ export class Stockade {
    * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
    * the change as soon as they are reachable.
    *
-   * **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns 412
-   * because the version has changed.
+   * **Idempotency.** This operation ignores an idempotency key. A retry sets the same values again, even if another
+   * client has changed them in between. To prevent that, send `If-Match`. The retry of a successful update then returns
+   * 412, because the version has changed.
    */
   patchSku(request: PatchSkuRequest): Promise<SKU | SKUVersion>
 
@@ -3497,7 +3558,9 @@ export class Stockade {
    * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
    * the change as soon as they are reachable.
    *
-   * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
+   * **Idempotency.** Pausing a paused SKU returns 200. This operation ignores an idempotency key and `If-Match`, so a
+   * retry pauses the SKU again if another client has resumed it in between. To prevent that, use `POST /v1/bulk` with a
+   * key.
    */
   pause(sku: string, request?: Omit<PauseRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -3511,7 +3574,9 @@ export class Stockade {
    * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
    * the change as soon as they are reachable.
    *
-   * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
+   * **Idempotency.** Pausing a paused SKU returns 200. This operation ignores an idempotency key and `If-Match`, so a
+   * retry pauses the SKU again if another client has resumed it in between. To prevent that, use `POST /v1/bulk` with a
+   * key.
    */
   pause(request: PauseRequest): Promise<SKU | SKUVersion>
 
@@ -3526,7 +3591,9 @@ export class Stockade {
    * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
    * the change as soon as they are reachable.
    *
-   * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
+   * **Idempotency.** Resuming a SKU that is not paused returns 200. This operation ignores an idempotency key and
+   * `If-Match`, so a retry resumes the SKU again if another client has paused it in between. To prevent that, use `POST
+   * /v1/bulk` with a key.
    */
   resume(sku: string, request?: Omit<ResumeRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -3540,7 +3607,9 @@ export class Stockade {
    * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
    * the change as soon as they are reachable.
    *
-   * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
+   * **Idempotency.** Resuming a SKU that is not paused returns 200. This operation ignores an idempotency key and
+   * `If-Match`, so a retry resumes the SKU again if another client has paused it in between. To prevent that, use `POST
+   * /v1/bulk` with a key.
    */
   resume(request: ResumeRequest): Promise<SKU | SKUVersion>
 

@@ -11,7 +11,7 @@ import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {usesFormat6} from './live.js';
 import {menu} from './menu.js';
 import {describeCountsSince, describeUntimedCounts, movementTimeQuestion} from './movement-time.js';
-import {confirmChange, openingNotice} from './opening.js';
+import {confirmChange, isChecked, openingNotice} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {removeEndOption} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
@@ -55,7 +55,9 @@ export const pendingShards = (/** @type {number[]} */ shards) => `${shards.lengt
 // done is either the words after the changed SKUs, such as 'paused', or a function that returns the whole sentence from
 // their description and their number. wereSelected says that the user had selected the SKUs. missed says what did not
 // happen to the rejected SKUs. retryUndo is set for the result of an undo that can be continued, and isPause for that of a pause.
-export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, {wereSelected = false, missed = 'changed', retryUndo = null, isPause = false} = {}) {
+// wasWarned says that the user has confirmed the server's warning before the change.
+export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, {wereSelected = false, missed = 'changed', retryUndo = null, isPause = false, wasWarned = false} = {}) {
+  const warning = wasWarned && r.total ? null : r.warning;
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
   const isListed = !dispatchEvent(new CustomEvent('changed', {detail: r, cancelable: true}));
   const [was, is] = r.refused === 1 ? ['was', 'is'] : ['were', 'are'];
@@ -65,13 +67,13 @@ export function tell(/** @type {object} */ r, /** @type {string | Function} */ d
   const said = [
     r.changed && sentence(what(r.changed), r.changed), r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} ${rejection}.`, ...reasons,
     retryUndo && `A temporary error stopped the undo for ${what(r.retryable)}.`,
-    r.changed && describeServedFirst(r), describeShortfall(r), describeUntimedCounts(r), r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
+    r.changed && describeServedFirst(r), describeShortfall(r), describeUntimedCounts(r), r.pending_shards && pendingShards(r.pending_shards), warning || (!r.total && 'No SKUs selected.'),
   ];
   const message = said.filter(Boolean).join(' ');
   const undoChange = r.id && r.changed ? () => undo(r.id, said[0]) : null;
   if (retryUndo) say(message, true, retryUndo, RETRY_UNDO);
   else if (isPause && (r.retryable || r.pending_shards)) say(withSalesWarning(message), true, undoChange);
-  else say(message, r.refused > 0 || r.shortfall > 0 || r.untimed_counts > 0, undoChange);
+  else say(message, r.refused > 0 || r.shortfall > 0 || r.untimed_counts > 0 || Boolean(warning), undoChange);
 }
 
 const RETRY_UNDO = 'Retry undo';
@@ -84,7 +86,7 @@ export function undo(id, description, done = 'reverted') {
     onDone(result) {
       announce(!result.retryable);
       // The undo may have paused a rejected SKU, or removed its units.
-      tell(result, done, {missed: 'fully reverted', retryUndo: result.retryable ? retry : null});
+      tell(result, done, {missed: 'fully reverted', retryUndo: result.retryable ? retry : null, wasWarned: true});
     },
     onInterrupted() {
       announce(false);
@@ -105,7 +107,7 @@ function knownSKUs(target) {
 
 // change applies a bulk change, after a question if it admits waiting buyers.
 async function change(/** @type {{select: object}} */ target, /** @type {object} */ act, /** @type {string | Function} */ done, /** @type {string} */ key) {
-  const suffix = await confirmChange({...target.select, ...act}, knownSKUs(target));
+  const suffix = await confirmChange({...target.select, ...act});
   return sendChange(target, act, suffix ? done + suffix : done, key);
 }
 
@@ -113,7 +115,7 @@ async function change(/** @type {{select: object}} */ target, /** @type {object}
 const reportChange = (target, act, done) => ({
   onDone(result) {
     target.onDone?.();
-    tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused});
+    tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused, wasWarned: isChecked(act)});
   },
   onInterrupted(progress) {
     say(act.paused ? withSalesWarning(LOST) : lostMessage(act), true, progress?.id ? () => undo(progress.id, 'The change was interrupted and may be partly applied.') : null);

@@ -95,7 +95,7 @@ export function movementTimeQuestion({label, hint, question, afterMeans = 'The s
   async function checkCounts(/** @type {object} */ change) {
     const thisCheck = ++latestCheck;
     const dryRun = await json('POST', 'v1/bulk?dry_run=true', {body: change, headers: {'Idempotency-Key': newKey()}});
-    if (dryRun.warning && !dryRun.recent_counts) throw new Error(`${dryRun.warning} Try again, or fill in “${label}”.`);
+    if (dryRun.unchecked && !dryRun.recent_counts) throw new Error(`${dryRun.warning} Try again, or fill in “${label}”.`);
     if (thisCheck === latestCheck) showCounts(dryRun.recent_counts);
     return dryRun;
   }

@@ -1,8 +1,6 @@
 // The question before a change that admits buyers who are waiting for a sale or for their turn, that makes the SKUs
-// of a limit group differ, or that schedules a start behind an old waitlist. The server decides which changes do, and the
-// console adds the reopening of an ended sale.
+// of a limit group differ, or that schedules a start behind an old waitlist. The server decides which changes do.
 // If the user cancels, the functions here throw an AbortError, which leaves an underlying form open.
-import {reopeningWarning} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
 import {compareSizes} from './size-order.js';
 import {ask, el, field, joinWithAnd, json, newKey, units, when} from './ui.js';
@@ -100,20 +98,20 @@ async function offerNewDraw(/** @type {OpeningCheck} */ {warning, interrupted_dr
 }
 
 // confirmCheck asks the question that a check needs. It returns the end of the change's success message.
-// ownWarning applies if the server has none.
-async function confirmCheck(/** @type {Promise<OpeningCheck>} */ response, /** @type {boolean} */ resumes, ownWarning = '') {
+async function confirmCheck(/** @type {Promise<OpeningCheck>} */ response, /** @type {boolean} */ resumes) {
   const check = await readCheck(response);
   if (resumes && check.interrupted_draws) return offerNewDraw(check);
-  await confirmWarnings({...check, warning: check.warning || ownWarning});
+  await confirmWarnings(check);
   return '';
 }
 
+// isChecked reports whether confirmChange shows the warnings of a change, so that its result need not repeat them.
+export const isChecked = (/** @type {{paused?: boolean, rules?: object}} */ change) => change.paused === false || Boolean(change.rules);
+
 // confirmChange must precede a change, which has the form of a bulk request. It returns the end of the success message.
-// skus are the selected SKUs, if the page has loaded them all.
-export async function confirmChange(/** @type {{paused?: boolean, rules?: object}} */ change, /** @type {object[] | undefined} */ skus) {
-  const resumes = change.paused === false;
-  if (!resumes && !change.rules) return '';
-  return await confirmCheck(json('POST', 'v1/bulk/check', {body: change}), resumes, reopeningWarning(change.rules ?? {}, skus));
+export async function confirmChange(/** @type {{paused?: boolean, rules?: object}} */ change) {
+  if (!isChecked(change)) return '';
+  return await confirmCheck(json('POST', 'v1/bulk/check', {body: change}), change.paused === false);
 }
 
 // confirmResumingAllSales is confirmChange for the end of a stop of all sales.

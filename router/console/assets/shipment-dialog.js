@@ -17,8 +17,9 @@ const TIME_WORDING = {
 
 // describePreview returns the element for the result of a dry run.
 function describePreview(/** @type {{shipments?: import('./shipments.js').ShipmentReport, warning?: string}} */ {shipments, warning}) {
-  if (warning) return el('p.notice.warning', {}, warning);
-  return shipments ? shipmentTable(shipments, 'Resulting stock') : el('p.notice', {}, 'No stock will change, because no sold units are on hand.');
+  const notice = warning ? el('p.notice.warning', {}, warning) : null;
+  if (shipments) return el('div', {}, notice, shipmentTable(shipments, 'Resulting stock'));
+  return notice ?? el('p.notice', {}, 'No stock will change, because no sold units are on hand.');
 }
 
 /**
@@ -61,7 +62,7 @@ export function askWhatShipped(target, change) {
     try {
       const dryRun = await json('POST', 'v1/bulk?dry_run=true', {body: {...target.select, ...answer.shipment}});
       if (turn !== latestTurn) return;
-      if (dryRun.warning && answer.orders) throw new Error(dryRun.warning);
+      if (dryRun.unchecked && answer.orders) throw new Error(dryRun.warning);
       if (answer.orders && !answer.shipment.happened_at) time.showCounts(dryRun.recent_counts);
       if (typeof readAnswers() === 'string') {
         await preview();

@@ -3,7 +3,7 @@
 import {awaitChoice} from './opening.js';
 import {ask, el, json, newKey, units} from './ui.js';
 
-/** @typedef {{shortfall?: number, ready_preorder_skus?: string[], warning?: string}} BulkResult */
+/** @typedef {{shortfall?: number, ready_preorder_skus?: string[], warning?: string, unchecked?: boolean}} BulkResult */
 
 const MAX_NAMED_SKUS = 5;
 
@@ -29,7 +29,7 @@ export function describeShortfall(/** @type {BulkResult} */ {shortfall, ready_pr
 export async function confirmShortfall(/** @type {object} */ change) {
   /** @type {BulkResult} */
   const preview = await json('POST', 'v1/bulk?dry_run=true', {body: change, headers: {'Idempotency-Key': newKey()}});
-  if (!preview.shortfall && !preview.warning) return;
+  if (!preview.shortfall && !preview.unchecked) return;
   await awaitChoice((resolve) => ask({
     title: 'Record a shortfall?',
     fields: [shortfallNotice(preview), preview.warning ? el('p.notice.warning', {}, preview.warning) : null],

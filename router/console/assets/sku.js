@@ -99,7 +99,7 @@ function rules(name, sku) {
     fields: [el('div.pairs', {}, ...policyInputs(sku), field('Product name', {name: 'name', maxLength: 200, value: named}))],
     done: async (values) => {
       const body = policyPatch(sku, values);
-      await confirmChange({skus: [name], rules: body}, [sku]);
+      await confirmChange({skus: [name], rules: body});
       if (values.name !== named) body.metadata = {name: values.name.trim() || null};
       await json('PATCH', skuPath(name), {headers: {'If-Match': `"${sku.version}"`}, body}).catch((error) => {
         if (error.code !== 'precondition-failed') throw error;

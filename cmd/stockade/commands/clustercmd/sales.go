@@ -57,7 +57,7 @@ func runStopOrResumeSales(cmd *cobra.Command) error {
 		return err
 	}
 	if !stop {
-		warning := cli.CheckOpening(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/resume-sales/check"})
+		warning := cli.CheckOpening(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/resume-sales/check"}).Warnings()
 		return warning.ReportOnSuccess(cmd, sendStopOrResumeRequest(cmd, version))
 	}
 	err = sendStopOrResumeRequest(cmd, version)

@@ -16,6 +16,7 @@ import (
 	"stockade/cmd/stockade/cli"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/router/warnings"
 )
 
 // NewReservationCommand returns the "stockade reservation" command with its subcommands.
@@ -105,6 +106,10 @@ func newReservationReturnCommand() *cobra.Command {
 		Long: `Record that units of a confirmed reservation were returned. The units are no longer
 sold, and become available again. This cannot be undone.
 
+With --from, --all takes only the units of that kind, and warns if others stay sold.
+To get an error instead, list the units. You can then repeat the command with the
+same --idempotency-key once the shipment is recorded.
+
 With --restock-sku, the shipped units of one line go into the stock of another SKU,
 such as another location. This requires --happened-at. Pass the same time in a retry.`,
 		Example: `  stockade reservation return "$id" lamp=1 --disposition write_off
@@ -164,16 +169,20 @@ func withOrderAction(cmd *cobra.Command, allUsage string, buildBody func([]api.L
 		if err != nil {
 			return err
 		}
-		response, err := cli.CallDataPort(cmd, *targets, admin.Request{
+		var check cli.ChangeCheck
+		if _, cancelsShipment := body.(api.CancelShipmentRequest); cancelsShipment && *all {
+			check = checkHasShipped(cmd, *targets, args[0])
+		}
+		request := admin.Request{
 			Method: http.MethodPost, Path: reservationPath(args[0]) + "/" + cmd.Name(),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
-		})
-		if err != nil {
-			return err
 		}
-		return cli.PrintResponse(cmd, response, func(w io.Writer, r *api.Reservation) {
+		send := func(cmd *cobra.Command, r admin.Request) ([]byte, error) { return cli.CallDataPort(cmd, *targets, r) }
+		return cli.SendChange(cmd, send, request, check, func(w io.Writer, r *api.Reservation) {
 			// Only a read says which lines are goods. The action has succeeded even if that read fails.
-			if err := readUntrackedSKUs(cmd, *targets, r); err != nil {
+			if current, err := readOrder(cmd, *targets, r.ID); err == nil {
+				r.Untracked = current.Untracked
+			} else {
 				r.Unshipped = nil
 			}
 			showReservation(w, r)
@@ -182,16 +191,23 @@ func withOrderAction(cmd *cobra.Command, allUsage string, buildBody func([]api.L
 	return cmd
 }
 
-// readUntrackedSKUs reads an order from a data port, and copies its untracked SKUs to r.
-func readUntrackedSKUs(cmd *cobra.Command, targets []string, r *api.Reservation) error {
-	body, err := cli.CallDataPort(cmd, targets, admin.Request{Method: http.MethodGet, Path: reservationPath(r.ID)})
-	if err != nil {
-		return err
+// readOrder reads an order from a data port.
+func readOrder(cmd *cobra.Command, targets []string, id string) (order api.Reservation, err error) {
+	body, err := cli.CallDataPort(cmd, targets, admin.Request{Method: http.MethodGet, Path: reservationPath(id)})
+	if err == nil {
+		err = cli.DecodeResponse(body, &order)
 	}
-	var current api.Reservation
-	err = cli.DecodeResponse(body, &current)
-	r.Untracked = current.Untracked
-	return err
+	return order, err
+}
+
+// checkHasShipped reads an order before all of its shipments are canceled, because the response does not show whether
+// there were any. A failed read never prevents the change.
+func checkHasShipped(cmd *cobra.Command, targets []string, id string) cli.ChangeCheck {
+	order, err := readOrder(cmd, targets, id)
+	if err != nil {
+		return cli.ChangeCheck{}
+	}
+	return cli.ChangeCheck{Warning: warnings.NoShipmentToCancel(&order)}
 }
 
 // parseLineArguments converts arguments such as "lamp=2" to lines.

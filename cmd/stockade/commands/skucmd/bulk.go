@@ -122,14 +122,14 @@ func newSKUBulkCommand() *cobra.Command {
 		if body.Validate() != nil || len(header) > 0 {
 			return cli.UsageErrorf(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, --delete, or policy flags)")
 		}
-		var warning cli.ChangeWarning
+		var check cli.ChangeCheck
 		hasPreview := *dryRun || !*yes && cli.IsTerminal(cmd.InOrStdin())
 		if hasPreview {
 			if err := previewAndConfirmBulkSelection(cmd, &body, key, *dryRun); err != nil || *dryRun {
 				return err
 			}
 		} else {
-			warning = checkChange(cmd, &body)
+			check = checkChange(cmd, &body)
 		}
 		if body.SoldBefore != 0 && !cmd.Flags().Changed("idempotency-key") {
 			now, err := cli.ServerTime(cmd)
@@ -140,33 +140,34 @@ func newSKUBulkCommand() *cobra.Command {
 				key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
 			}
 		}
-		return runBulkChange(cmd, &body, key, warning, hasPreview)
+		return runBulkChange(cmd, &body, key, check, hasPreview)
 	}
 	return cmd
 }
 
 // runBulkChange applies a bulk change. It warns if even a part of an irreversible change ran without confirmation.
 // hasPreview says that the user has already seen the warnings of a dry run.
-func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string, warning cli.ChangeWarning, hasPreview bool) error {
+func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string, check cli.ChangeCheck, hasPreview bool) error {
 	show := func(w io.Writer, r *api.BulkResult) {
 		cli.ShowBulkResult(w, r, body)
 		if body.Paused != nil && !*body.Paused {
 			cli.ShowIfSalesStopped(cmd, w)
 		}
 	}
-	recentCounts, mayHaveChanged, err := runBulkJob(cmd, "/v1/bulk", body, key, show)
-	if mayHaveChanged {
-		err = warning.Report(cmd, err)
+	outcome, err := runBulkJob(cmd, "/v1/bulk", body, key, show)
+	err = outcome.ReplayWarning(cmd).Report(cmd, err)
+	if !hasPreview {
+		err = outcome.warningAfter(check).Report(cmd, err)
 	}
-	if mayHaveChanged && !hasPreview {
+	if outcome.mayHaveChanged && !hasPreview {
 		advice := adviceAfterMovement
 		if body.SoldBefore != 0 {
 			advice = adviceAfterShipment
 		}
-		err = recentCountsWarning(recentCounts, advice).Report(cmd, err)
+		err = recentCountsWarning(outcome.recentCounts, advice).Report(cmd, err)
 	}
 	isIrreversible := body.Delete || body.SoldBefore != 0
-	if isIrreversible && mayHaveChanged {
+	if isIrreversible && outcome.mayHaveChanged {
 		cli.RecordIrreversibleChange(cmd)
 	}
 	return warnIfPauseFailed(body, err)
@@ -204,7 +205,7 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 		cli.ShowWaitlistEntries(w, r)
 		cli.ShowShortfall(w, r, "This change would leave")
 		showShipments(w, r.Shipments)
-		cli.NewOpeningWarning(r.Warning, r.Divergence, r.OldWaitlist).Show(w)
+		cli.NewChangeWarning(r.Warning, r.Divergence, r.OldWaitlist).Show(w)
 	}
 	countsWarning := recentCountsWarning(selected.RecentCounts, adviceBeforeMovement)
 	if dryRun {
@@ -233,51 +234,4 @@ func listRejectedParameter(cmd *cobra.Command) string {
 		return "1"
 	}
 	return ""
-}
-
-// runBulkJob sends a bulk change or an undo, prints the progress that the node streams back, and prints the result
-// with show. It returns the recent counts that the node has reported, and an error if any SKU was rejected.
-func runBulkJob(
-	cmd *cobra.Command, path string, body any, key string, show func(io.Writer, *api.BulkResult),
-) (recentCounts *api.RecentCounts, mayHaveChanged bool, err error) {
-	client, err := cli.NewAdminClient(cmd)
-	if err != nil {
-		return nil, false, err
-	}
-	response, err := client.Stream(cmd.Context(), admin.Request{
-		Method: http.MethodPost,
-		Path:   path,
-		Query:  map[string]string{"list_rejected": listRejectedParameter(cmd)},
-		Header: map[string]string{"Accept": "application/x-ndjson", "Idempotency-Key": key},
-		Body:   body,
-	})
-	if err != nil {
-		return nil, false, cli.TranslateError(cmd, key, err)
-	}
-	defer func() { _ = response.Close() }()
-	retry := "run the command again"
-	if key != "" {
-		retry += " with --idempotency-key " + wording.ShellWord(key)
-	}
-	var r api.BulkResult
-	for lines := json.NewDecoder(response); !r.Done; {
-		if err := lines.Decode(&r); err != nil {
-			return r.RecentCounts, true, fmt.Errorf("the response ended early (%w); the node completes the change if it is still running; otherwise, %s", err, retry)
-		}
-		if done := r.Changed + r.Same + r.Refused; done > 0 && done < r.Total {
-			fmt.Fprintf(cmd.ErrOrStderr(), "Processed %d of %d SKUs\n", done, r.Total)
-		}
-	}
-	mayHaveChanged = r.Changed > 0 || r.Retryable > 0
-	if err := cli.PrintDocument(cmd, &r, show); err != nil || r.Refused == 0 {
-		return r.RecentCounts, mayHaveChanged, err
-	}
-	total := wording.Count(r.Total, "SKU")
-	if r.Retryable > 0 {
-		return r.RecentCounts, mayHaveChanged, fmt.Errorf("%d of %s failed with a temporary error; to continue, %s", r.Retryable, total, retry)
-	}
-	if path == undoPath {
-		return r.RecentCounts, mayHaveChanged, fmt.Errorf("%d of %s %s not fully reverted", r.Refused, total, wording.ByCount(r.Refused, "was", "were"))
-	}
-	return r.RecentCounts, mayHaveChanged, fmt.Errorf("%d of %s %s rejected", r.Refused, total, wording.ByCount(r.Refused, "was", "were"))
 }

@@ -89,20 +89,20 @@ To see all stock levels and settings of the SKU, use "stockade sku get".`,
 		}
 		request := admin.Request{Method: http.MethodPut, Path: cli.SKUPath(args[0], ""), Header: header, Body: body}
 		verb := "Created"
-		var warning cli.ChangeWarning
+		var check cli.ChangeCheck
 		if replace {
 			verb = "Saved" // The SKU may or may not have existed.
-			warning = checkReplacement(cmd, args[0], body)
+			check = checkReplacement(cmd, args[0], body)
 		} else if body["limit_group"] != nil {
-			warning = checkPatch(cmd, args[0], body)
+			check = checkPatch(cmd, args[0], body)
 		}
 		show := func(w io.Writer, sku *api.SKU, sales clusterSales) { showSavedSKU(w, verb, sku, sales) }
-		err = cli.FetchAndPrint(cmd, request, withClusterSales(cmd, show))
+		err = cli.SendChange(cmd, cli.CallAPI, request, check, withClusterSales(cmd, show))
 		var p *admin.Problem
 		if !replace && errors.As(err, &p) && p.Status == http.StatusPreconditionFailed {
 			return cli.WithMessage(err, flags.alreadyExistsMessage(cmd, args[0]))
 		}
-		return warning.ReportOnSuccess(cmd, err)
+		return err
 	}
 	return cmd
 }
@@ -122,9 +122,10 @@ With --draw-seconds, the sale opens for each buyer at a random turn. A new
 --sale-starts-at is a new draw, in which every buyer has a new turn. To remove the
 start of a SKU that has a draw, also pass --draw-seconds 0.
 
-If the change admits buyers who are waiting for the sale or for their turn, the
-command applies it and prints a warning. It also warns if the change leaves the
-SKUs of a limit group with different limits, start times or draw lengths.
+If the change reopens an ended sale, or admits buyers who are waiting for the sale
+or for their turn, the command applies it and prints a warning. It also warns if
+the change leaves the SKUs of a limit group with different limits, start times or
+draw lengths.
 
 The object in --metadata is merged into the existing metadata. A null value
 removes that key.`,
@@ -142,9 +143,8 @@ removes that key.`,
 			return cli.UsageErrorf(cmd, "nothing to change: pass at least one policy flag")
 		}
 		request := admin.Request{Method: http.MethodPatch, Path: cli.SKUPath(args[0], ""), Header: header, Body: body}
-		warning := checkPatch(cmd, args[0], body)
-		err = cli.FetchAndPrint(cmd, request, withClusterSales(cmd, showSKUWithWarnings))
-		return warning.ReportOnSuccess(cmd, err)
+		check := checkPatch(cmd, args[0], body)
+		return cli.SendChange(cmd, cli.CallAPI, request, check, withClusterSales(cmd, showSKUWithWarnings))
 	}
 	return cmd
 }

@@ -345,8 +345,8 @@ to check.`,
 		request := admin.Request{Method: http.MethodPost, Path: cli.SKUPath(args[0], "/"+verb)}
 		show := withClusterSales(cmd, showSKU)
 		if verb == "resume" {
-			warning := checkChange(cmd, &api.BulkRequest{SKUs: args, Paused: new(false)})
-			return warning.ReportOnSuccess(cmd, cli.FetchAndPrint(cmd, request, show))
+			check := checkChange(cmd, &api.BulkRequest{SKUs: args, Paused: new(false)})
+			return cli.SendChange(cmd, cli.CallAPI, request, check, show)
 		}
 		err := cli.FetchAndPrint(cmd, request, func(w io.Writer, sku *api.SKU) {
 			show(w, sku)
@@ -434,13 +434,15 @@ To reset the counts of all buyers, use "stockade sku reset-buyers".`,
 	cli.AddYesFlagWithoutPrompt(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path := cli.SKUPath(args[0], "/buyers/"+url.PathEscape(args[1]))
+		var warning cli.ChangeWarning
 		if reset {
 			if _, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodDelete, Path: path}); err != nil {
 				return err
 			}
 			cli.RecordIrreversibleChange(cmd)
+			warning = checkResetOfBundle(cmd, args[0])
 		}
-		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: path}, showBuyerLimitUsage)
+		return warning.ReportOnSuccess(cmd, cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: path}, showBuyerLimitUsage))
 	}
 	return cmd
 }

@@ -68,17 +68,18 @@ It is safe to repeat the command. It skips SKUs that were already reverted.`,
 				errs = append(errs, printUndoPreview(cmd, id))
 				continue
 			}
-			var warning cli.ChangeWarning
-			if !*yes && cli.IsTerminal(cmd.InOrStdin()) {
+			var check cli.ChangeCheck
+			hasPreview := !*yes && cli.IsTerminal(cmd.InOrStdin())
+			if hasPreview {
 				if err := confirmUndo(cmd, id); err != nil {
 					return errors.Join(append(errs, err)...)
 				}
 			} else {
-				warning = cli.CheckOpening(cmd, undoPreviewRequest(cmd, id))
+				check = cli.CheckOpening(cmd, undoPreviewRequest(cmd, id))
 			}
-			_, mayHaveChanged, err := runBulkJob(cmd, undoPath, api.UndoRequest{ID: id}, "", showUndoResult)
-			if mayHaveChanged {
-				err = warning.Report(cmd, err)
+			outcome, err := runBulkJob(cmd, undoPath, api.UndoRequest{ID: id}, "", showUndoResult)
+			if !hasPreview {
+				err = outcome.warningAfter(check).Report(cmd, err)
 			}
 			errs = append(errs, err)
 		}
@@ -139,7 +140,7 @@ func showUndoPreview(w io.Writer, r *api.BulkResult) {
 	}
 	cli.ShowShortfall(w, r, "It would leave")
 	cli.ShowBulkProblems(w, r)
-	cli.NewOpeningWarning(r.Warning, r.Divergence, r.OldWaitlist).Show(w)
+	cli.NewChangeWarning(r.Warning, r.Divergence, r.OldWaitlist).Show(w)
 	if r.GoesOnSale == nil || r.GoesOnSale.SKUs == 0 {
 		if r.Warning == "" {
 			fmt.Fprintln(w, "Nothing would go on sale.")

@@ -28,10 +28,10 @@ namespace Stockade;
  * @phpstan-type Bucket array{shard: int, available: int, reserved: int, committed: int}
  * @phpstan-type BulkReason array{code: ProblemCode, sku: string, detail: string, count: int}
  * @phpstan-type BulkRejection array{sku: string, code: ProblemCode, detail: string}
- * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, shipments?: ShipmentReport, recent_counts?: RecentCounts, included_in_count?: int, untimed_counts?: int, warning?: string, divergence?: string, old_waitlist?: string, waitlist_entries?: int, pending_shards?: list<int>}
+ * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, shipments?: ShipmentReport, recent_counts?: RecentCounts, included_in_count?: int, untimed_counts?: int, warning?: string, unchecked?: bool, divergence?: string, old_waitlist?: string, waitlist_entries?: int, pending_shards?: list<int>}
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
- * @phpstan-type ClearedWaitlist array{sku: string, canceled: int, effective_at?: string, pending_shards?: list<int>}
+ * @phpstan-type ClearedWaitlist array{sku: string, canceled: int, effective_at?: string, pending_shards?: list<int>, warning?: string}
  * @phpstan-type Component array{sku: string, quantity: int}
  * @phpstan-type CountItem array{sku: string, idempotency_key?: string, counted: int, counted_at?: string, booked?: int, reason?: string}
  * @phpstan-type CountedSKU array{sku: string, version: int, on_hand: int, booked: int, short: int}
@@ -49,7 +49,7 @@ namespace Stockade;
  * @phpstan-type ImportOption array{value: string, result?: string}
  * @phpstan-type ImportPart array{parameter: string, value: string, reason: string, asked?: bool, doubtful?: bool, options?: list<ImportOption>}
  * @phpstan-type ImportReading array{parts?: list<ImportPart>, columns?: list<ImportColumn>}
- * @phpstan-type LateReturn array{id: string, status: 'confirmed', lines: list<HeldLine>, shipped?: list<HeldLine>, returned?: list<HeldLine>}
+ * @phpstan-type LateReturn array{id: string, status: 'confirmed', lines: list<HeldLine>, shipped?: list<HeldLine>, returned?: list<HeldLine>, warning?: string}
  * @phpstan-type Line array{sku: string, quantity: int}
  * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool, replayed?: bool, sku_uncertain?: bool}
  * @phpstan-type Notes array{data: list<Note>, next_cursor: string | null, silent: list<string>}
@@ -58,17 +58,17 @@ namespace Stockade;
  * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'sales-not-stopped'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-shipped'|'reservation-full'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'sku-untracked'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-tracking-fixed'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
  * @phpstan-type PurchaseToken array{token: string, expires_at: string}
  * @phpstan-type RecentCounts array{skus: int, sku: string, counted_at: string}
- * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, unshipped?: list<HeldLine>, untracked?: list<string>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', truncated?: bool}
+ * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, unshipped?: list<HeldLine>, untracked?: list<string>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', truncated?: bool, warning?: string}
  * @phpstan-type ReservationPage array{data: list<Reservation>, next_cursor: string | null, incomplete_until?: string}
  * @phpstan-type ReserveBatchItem array{idempotency_key?: string, sku?: string, quantity?: int, at_least?: int, lines?: list<CartLine>, ttl_seconds?: int, buyer_id?: string, reference?: string, wait_ms?: int}
- * @phpstan-type ResetBuyers array{sku: string, limit_group?: string, effective_at?: string, pending_shards?: list<int>}
+ * @phpstan-type ResetBuyers array{sku: string, limit_group?: string, effective_at?: string, pending_shards?: list<int>, warning?: string}
  * @phpstan-type ReturnLine array{sku: string, quantity: int, restock_sku?: string}
- * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, draw_seconds?: int, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, last_counted_at?: string, as_of: string, effective_at?: string, pending_shards?: list<int>, tracked?: bool}
+ * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, draw_seconds?: int, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, last_counted_at?: string, as_of: string, effective_at?: string, pending_shards?: list<int>, tracked?: bool, warning?: string}
  * @phpstan-type SKUList array{data: list<SKU>}
  * @phpstan-type SKUPage array{data: list<SKUSummary>, next_cursor: string | null, total?: int}
  * @phpstan-type SKUSale array{sku: string, name?: string, held: int, sold: int, freed: int, returned: int, refused_gone: int, refused_other: int, missed_demand?: int, estimated_missed_demand?: int, sold_out_at?: string, available?: int, tracked?: bool}
  * @phpstan-type SKUSummary array{sku: string, name?: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, low_stock?: bool, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, draw_seconds?: int, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string, tracked?: bool}
- * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>}
+ * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>, warning?: string}
  * @phpstan-type SalesPage array{since: string, until: string, data: list<SKUSale>, next_cursor: string | null, silent: list<string>, gaps?: list<Period>}
  * @phpstan-type ShardReadiness array{shard: int, ready: bool, missing?: string, since?: string}
  * @phpstan-type ShipmentReport array{skus: int, total: StockAfterShipment, examples: list<StockAfterShipment>}
@@ -337,7 +337,7 @@ class Stockade extends Client
      *
      * @param string $id The ID of the reservation.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
-     *     matches any version.
+     *     matches any version. Operations that do not list this header do not check it.
      * @param list<CartLine>|null $lines The complete new cart. Lines that are omitted or have quantity 0 are released.
      * @param string|null $buyer_id The new buyer, for example after a guest logs in. Up to 128 bytes.
      * @param string|null $reference The new reference, up to 255 bytes.
@@ -391,7 +391,7 @@ class Stockade extends Client
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
-     *     matches any version.
+     *     matches any version. Operations that do not list this header do not check it.
      * @return Reservation
      */
     public function confirm(
@@ -611,6 +611,9 @@ class Stockade extends Client
      * shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
      * subtracted from `on_hand` twice: once by the count and once by the shipment.
      *
+     * If the whole order was canceled before, a request without `lines` records nothing, and its response has a
+     * `warning`.
+     *
      * `lines` is required in two cases:
      *
      * - The reservation still has backordered units.
@@ -651,7 +654,8 @@ class Stockade extends Client
      * brings the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`.
      * They do not become available. To refund the buyer, record a return instead.
      *
-     * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned.
+     * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned. Such a request
+     * succeeds and uses up its key even if nothing has shipped. With `lines`, it gets 400 instead.
      *
      * `happened_at` is required, so that an inventory count since then does not include the units twice. For a shipment
      * that never left the warehouse, send the time of the shipment. For a shipment that came back, send the time of its
@@ -694,6 +698,10 @@ class Stockade extends Client
      *
      * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
      * to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+     *
+     * With `from` but without `lines`, the return takes only the units of that kind, and succeeds even if there are
+     * none. If units stay sold, the response has a `warning`, and a later attempt needs a new key. With `lines`, a
+     * return that precedes the report of its shipment gets 400, and you can retry it with the same key.
      *
      * To put shipped units into another SKU, such as another location, set `restock_sku` on their line, and send
      * `happened_at`. Stockade records the return first, and then restocks that SKU. If the request fails with a
@@ -1061,8 +1069,9 @@ class Stockade extends Client
      *
      * - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
      *   `If-None-Match: *` to make sure that no existing SKU is replaced.
-     * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU
-     *   stays paused. To change only some fields, use `PATCH`.
+     * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Unless you send
+     *   `If-Match`, the response names those fields in `warning`. A paused SKU stays paused. To change only some
+     *   fields, use `PATCH`.
      *
      * If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately.
      * To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the
@@ -1089,7 +1098,7 @@ class Stockade extends Client
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
      *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
-     *     matches any version.
+     *     matches any version. Operations that do not list this header do not check it.
      * @param '*'|null $if_none_match Set to `*` to create the resource only if it does not exist.
      * @param int|null $on_hand The initial stock of a new SKU. A negative number creates the SKU with a shortfall: `-3`
      *     reads back as `on_hand: 0` and `short: 3`. Omit it to replace the policy of an existing SKU.
@@ -1189,14 +1198,15 @@ class Stockade extends Client
      * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
      * the change as soon as they are reachable.
      *
-     * **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns
-     * 412 because the version has changed.
+     * **Idempotency.** This operation ignores an idempotency key. A retry sets the same values again, even if another
+     * client has changed them in between. To prevent that, send `If-Match`. The retry of a successful update then
+     * returns 412, because the version has changed.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
      *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
-     *     matches any version.
+     *     matches any version. Operations that do not list this header do not check it.
      * @param mixed ...$changes The policy fields to change, named as in putSku. Null resets a field to its default.
      * @return SKU | SKUVersion
      */
@@ -1228,7 +1238,7 @@ class Stockade extends Client
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
      *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
-     *     matches any version.
+     *     matches any version. Operations that do not list this header do not check it.
      * @return void
      */
     public function deleteSku(
@@ -1268,7 +1278,9 @@ class Stockade extends Client
      * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
      * the change as soon as they are reachable.
      *
-     * **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
+     * **Idempotency.** Pausing a paused SKU returns 200. This operation ignores an idempotency key and `If-Match`, so a
+     * retry pauses the SKU again if another client has resumed it in between. To prevent that, use `POST /v1/bulk` with
+     * a key.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
@@ -1296,7 +1308,9 @@ class Stockade extends Client
      * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
      * the change as soon as they are reachable.
      *
-     * **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
+     * **Idempotency.** Resuming a SKU that is not paused returns 200. This operation ignores an idempotency key and
+     * `If-Match`, so a retry resumes the SKU again if another client has paused it in between. To prevent that, use
+     * `POST /v1/bulk` with a key.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in

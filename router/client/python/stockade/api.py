@@ -359,9 +359,11 @@ class BulkResult(TypedDict):
     `booked` instead of a time. Absent in a retry.
     """
     warning: NotRequired[str]
-    """Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could
-    not be checked. Present only in a dry run.
+    """Says that the change or the undo does nothing, or more than you probably meant, and what to do. For example, it
+    selects no SKU, or admits waiting buyers.
     """
+    unchecked: NotRequired[bool]
+    """`true` if a dry run could not check one of its effects, which `warning` then names."""
     divergence: NotRequired[str]
     """Says that the change or the undo makes the SKUs of a limit group differ, as `POST /v1/bulk/check` does. Present
     only in a dry run.
@@ -431,6 +433,8 @@ class ClearedWaitlist(TypedDict):
     """The shards that did not acknowledge the cancellations in time. They cancel their entries when they are reachable
     again.
     """
+    warning: NotRequired[str]
+    """Says that the request had no effect, because the SKU is a bundle, and names the components."""
 
 
 class Component(TypedDict):
@@ -752,6 +756,10 @@ class LateReturn(TypedDict):
     """The units that have been shipped so far."""
     returned: NotRequired[list[HeldLine]]
     """The units that have been returned so far, including units that an exchange replaced."""
+    warning: NotRequired[str]
+    """Says that a return or a shipment did less than you probably meant, and what to do. Present only in the response
+    to that action.
+    """
 
 
 class Line(TypedDict):
@@ -974,6 +982,10 @@ class Reservation(TypedDict):
     """`true` if the lists of lines were cut to the first 32 SKUs. This happens only in the response to a batch, after
     that response has reached 4 MiB. Get the reservation to read all of its lines.
     """
+    warning: NotRequired[str]
+    """Says that a return or a shipment did less than you probably meant, and what to do. Present only in the response
+    to that action.
+    """
 
 
 class ReservationPage(TypedDict):
@@ -1036,6 +1048,8 @@ class ResetBuyers(TypedDict):
     """The shards that did not confirm the SKU's current policy in time. They have stored the reset, so no further
     request is needed.
     """
+    warning: NotRequired[str]
+    """Says that the request had no effect, because the SKU is a bundle, and names the components."""
 
 
 class ReturnLine(TypedDict):
@@ -1167,6 +1181,10 @@ class SKU(TypedDict):
     tracked: NotRequired[bool]
     """`false` for an untracked SKU, which never sells out. Its `available` is 1,000,000,000, and its `on_hand` is 0.
     Absent for all other SKUs.
+    """
+    warning: NotRequired[str]
+    """Says that a change did nothing, or more than you probably meant, and what to do. Present only in the response to
+    that change.
     """
 
 
@@ -1333,6 +1351,10 @@ class SKUVersion(TypedDict):
     pending_shards: NotRequired[list[int]]
     """The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
     them when they are reachable again. Present only in the response to such a change.
+    """
+    warning: NotRequired[str]
+    """Says that a change did nothing, or more than you probably meant, and what to do. Present only in the response to
+    that change.
     """
 
 
@@ -1525,7 +1547,9 @@ class ExtendRequest(ExtendOptions):
 
 class ChangeOptions(TypedDict):
     if_match: NotRequired[str]
-    """Applies the request only if the current version matches this `ETag` value. `*` matches any version."""
+    """Applies the request only if the current version matches this `ETag` value. `*` matches any version. Operations
+    that do not list this header do not check it.
+    """
     lines: NotRequired[list[CartLine]]
     """The complete new cart. Lines that are omitted or have quantity 0 are released."""
     buyer_id: NotRequired[str]
@@ -1555,7 +1579,9 @@ class ConfirmOptions(TypedDict):
     generates one for its own retries.
     """
     if_match: NotRequired[str]
-    """Applies the request only if the current version matches this `ETag` value. `*` matches any version."""
+    """Applies the request only if the current version matches this `ETag` value. `*` matches any version. Operations
+    that do not list this header do not check it.
+    """
 
 
 class ConfirmRequest(ConfirmOptions):
@@ -1906,7 +1932,9 @@ class GetSkuRequest(GetSkuOptions):
 
 class PutSkuOptions(TypedDict):
     if_match: NotRequired[str]
-    """Applies the request only if the current version matches this `ETag` value. `*` matches any version."""
+    """Applies the request only if the current version matches this `ETag` value. `*` matches any version. Operations
+    that do not list this header do not check it.
+    """
     if_none_match: NotRequired[Literal["*"]]
     """Set to `*` to create the resource only if it does not exist."""
     on_hand: NotRequired[int]
@@ -2004,7 +2032,9 @@ class PutSkuRequest(PutSkuOptions):
 
 class PatchSkuOptions(TypedDict):
     if_match: NotRequired[str]
-    """Applies the request only if the current version matches this `ETag` value. `*` matches any version."""
+    """Applies the request only if the current version matches this `ETag` value. `*` matches any version. Operations
+    that do not list this header do not check it.
+    """
     safety_stock: NotRequired[int | None]
     """The number of units that are withheld from sale."""
     backorder_limit: NotRequired[int | None]
@@ -2087,7 +2117,9 @@ class PatchSkuRequest(PatchSkuOptions):
 
 class DeleteSkuOptions(TypedDict):
     if_match: NotRequired[str]
-    """Applies the request only if the current version matches this `ETag` value. `*` matches any version."""
+    """Applies the request only if the current version matches this `ETag` value. `*` matches any version. Operations
+    that do not list this header do not check it.
+    """
 
 
 class DeleteSkuRequest(DeleteSkuOptions):
@@ -2607,7 +2639,7 @@ class Stockade(Client):
         Args:
             id: The ID of the reservation.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
-                version.
+                version. Operations that do not list this header do not check it.
             lines: The complete new cart. Lines that are omitted or have quantity 0 are released.
             buyer_id: The new buyer, for example after a guest logs in. Up to 128 bytes.
             reference: The new reference, up to 255 bytes.
@@ -2649,7 +2681,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
-                version.
+                version. Operations that do not list this header do not check it.
         """
         return self._make(SingleCall(Route("POST", "/v1/reservations/{id}/confirm", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
@@ -2813,6 +2845,9 @@ class Stockade(Client):
         shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
         subtracted from `on_hand` twice: once by the count and once by the shipment.
 
+        If the whole order was canceled before, a request without `lines` records nothing, and its response has a
+        `warning`.
+
         `lines` is required in two cases:
 
         - The reservation still has backordered units.
@@ -2845,7 +2880,8 @@ class Stockade(Client):
         brings the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`.
         They do not become available. To refund the buyer, record a return instead.
 
-        Omit `lines` to cancel the shipment of all units that have shipped and have not been returned.
+        Omit `lines` to cancel the shipment of all units that have shipped and have not been returned. Such a request
+        succeeds and uses up its key even if nothing has shipped. With `lines`, it gets 400 instead.
 
         `happened_at` is required, so that an inventory count since then does not include the units twice. For a
         shipment that never left the warehouse, send the time of the shipment. For a shipment that came back, send the
@@ -2879,6 +2915,10 @@ class Stockade(Client):
 
         Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
         to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+
+        With `from` but without `lines`, the return takes only the units of that kind, and succeeds even if there are
+        none. If units stay sold, the response has a `warning`, and a later attempt needs a new key. With `lines`, a
+        return that precedes the report of its shipment gets 400, and you can retry it with the same key.
 
         To put shipped units into another SKU, such as another location, set `restock_sku` on their line, and send
         `happened_at`. Stockade records the return first, and then restocks that SKU. If the request fails with a
@@ -3164,8 +3204,9 @@ class Stockade(Client):
 
         - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
           `If-None-Match: *` to make sure that no existing SKU is replaced.
-        - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU
-          stays paused. To change only some fields, use `PATCH`.
+        - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Unless you send
+          `If-Match`, the response names those fields in `warning`. A paused SKU stays paused. To change only some
+          fields, use `PATCH`.
 
         If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately.
         To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the
@@ -3193,7 +3234,7 @@ class Stockade(Client):
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
-                version.
+                version. Operations that do not list this header do not check it.
             if_none_match: Set to `*` to create the resource only if it does not exist.
             on_hand: The initial stock of a new SKU. A negative number creates the SKU with a shortfall: `-3` reads back
                 as `on_hand: 0` and `short: 3`. Omit it to replace the policy of an existing SKU.
@@ -3260,15 +3301,16 @@ class Stockade(Client):
         succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
         apply the change as soon as they are reachable.
 
-        **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns
-        412 because the version has changed.
+        **Idempotency.** This operation ignores an idempotency key. A retry sets the same values again, even if another
+        client has changed them in between. To prevent that, send `If-Match`. The retry of a successful update then
+        returns 412, because the version has changed.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
-                version.
+                version. Operations that do not list this header do not check it.
             safety_stock: The number of units that are withheld from sale.
             backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
                 disables backorders.
@@ -3331,7 +3373,7 @@ class Stockade(Client):
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
-                version.
+                version. Operations that do not list this header do not check it.
         """
         return self._make(SingleCall(Route("DELETE", "/v1/skus/{sku}", "action"), {**request, "sku": sku}, None))
 
@@ -3361,7 +3403,9 @@ class Stockade(Client):
         succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
         apply the change as soon as they are reachable.
 
-        **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
+        **Idempotency.** Pausing a paused SKU returns 200. This operation ignores an idempotency key and `If-Match`, so
+        a retry pauses the SKU again if another client has resumed it in between. To prevent that, use `POST /v1/bulk`
+        with a key.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -3383,7 +3427,9 @@ class Stockade(Client):
         succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
         apply the change as soon as they are reachable.
 
-        **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
+        **Idempotency.** Resuming a SKU that is not paused returns 200. This operation ignores an idempotency key and
+        `If-Match`, so a retry resumes the SKU again if another client has paused it in between. To prevent that, use
+        `POST /v1/bulk` with a key.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -4078,7 +4124,7 @@ class AsyncStockade(AsyncClient):
         Args:
             id: The ID of the reservation.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
-                version.
+                version. Operations that do not list this header do not check it.
             lines: The complete new cart. Lines that are omitted or have quantity 0 are released.
             buyer_id: The new buyer, for example after a guest logs in. Up to 128 bytes.
             reference: The new reference, up to 255 bytes.
@@ -4120,7 +4166,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
-                version.
+                version. Operations that do not list this header do not check it.
         """
         return await self._make(SingleCall(Route("POST", "/v1/reservations/{id}/confirm", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
@@ -4284,6 +4330,9 @@ class AsyncStockade(AsyncClient):
         shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
         subtracted from `on_hand` twice: once by the count and once by the shipment.
 
+        If the whole order was canceled before, a request without `lines` records nothing, and its response has a
+        `warning`.
+
         `lines` is required in two cases:
 
         - The reservation still has backordered units.
@@ -4316,7 +4365,8 @@ class AsyncStockade(AsyncClient):
         brings the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`.
         They do not become available. To refund the buyer, record a return instead.
 
-        Omit `lines` to cancel the shipment of all units that have shipped and have not been returned.
+        Omit `lines` to cancel the shipment of all units that have shipped and have not been returned. Such a request
+        succeeds and uses up its key even if nothing has shipped. With `lines`, it gets 400 instead.
 
         `happened_at` is required, so that an inventory count since then does not include the units twice. For a
         shipment that never left the warehouse, send the time of the shipment. For a shipment that came back, send the
@@ -4350,6 +4400,10 @@ class AsyncStockade(AsyncClient):
 
         Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
         to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
+
+        With `from` but without `lines`, the return takes only the units of that kind, and succeeds even if there are
+        none. If units stay sold, the response has a `warning`, and a later attempt needs a new key. With `lines`, a
+        return that precedes the report of its shipment gets 400, and you can retry it with the same key.
 
         To put shipped units into another SKU, such as another location, set `restock_sku` on their line, and send
         `happened_at`. Stockade records the return first, and then restocks that SKU. If the request fails with a
@@ -4635,8 +4689,9 @@ class AsyncStockade(AsyncClient):
 
         - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
           `If-None-Match: *` to make sure that no existing SKU is replaced.
-        - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. A paused SKU
-          stays paused. To change only some fields, use `PATCH`.
+        - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Unless you send
+          `If-Match`, the response names those fields in `warning`. A paused SKU stays paused. To change only some
+          fields, use `PATCH`.
 
         If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately.
         To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the
@@ -4664,7 +4719,7 @@ class AsyncStockade(AsyncClient):
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
-                version.
+                version. Operations that do not list this header do not check it.
             if_none_match: Set to `*` to create the resource only if it does not exist.
             on_hand: The initial stock of a new SKU. A negative number creates the SKU with a shortfall: `-3` reads back
                 as `on_hand: 0` and `short: 3`. Omit it to replace the policy of an existing SKU.
@@ -4731,15 +4786,16 @@ class AsyncStockade(AsyncClient):
         succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
         apply the change as soon as they are reachable.
 
-        **Idempotency.** No key is needed, and retries are safe. With `If-Match`, retrying a successful update returns
-        412 because the version has changed.
+        **Idempotency.** This operation ignores an idempotency key. A retry sets the same values again, even if another
+        client has changed them in between. To prevent that, send `If-Match`. The retry of a successful update then
+        returns 412, because the version has changed.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
-                version.
+                version. Operations that do not list this header do not check it.
             safety_stock: The number of units that are withheld from sale.
             backorder_limit: The maximum number of units that can be reserved or sold beyond the stock on hand. 0
                 disables backorders.
@@ -4802,7 +4858,7 @@ class AsyncStockade(AsyncClient):
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
-                version.
+                version. Operations that do not list this header do not check it.
         """
         return await self._make(SingleCall(Route("DELETE", "/v1/skus/{sku}", "action"), {**request, "sku": sku}, None))
 
@@ -4832,7 +4888,9 @@ class AsyncStockade(AsyncClient):
         succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
         apply the change as soon as they are reachable.
 
-        **Idempotency.** No key is needed. Pausing a paused SKU returns 200.
+        **Idempotency.** Pausing a paused SKU returns 200. This operation ignores an idempotency key and `If-Match`, so
+        a retry pauses the SKU again if another client has resumed it in between. To prevent that, use `POST /v1/bulk`
+        with a key.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -4854,7 +4912,9 @@ class AsyncStockade(AsyncClient):
         succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards
         apply the change as soon as they are reachable.
 
-        **Idempotency.** No key is needed. Resuming a SKU that is not paused returns 200.
+        **Idempotency.** Resuming a SKU that is not paused returns 200. This operation ignores an idempotency key and
+        `If-Match`, so a retry resumes the SKU again if another client has paused it in between. To prevent that, use
+        `POST /v1/bulk` with a key.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that

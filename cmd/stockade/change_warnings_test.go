@@ -1,0 +1,73 @@
+package main
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
+	"stockade/router/api"
+	"stockade/router/client"
+	"stockade/tests/harness/apitest"
+)
+
+// TestCommandsReportWarningsOnce checks the warnings of changes that succeed, and that careful changes have none.
+func TestCommandsReportWarningsOnce(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	r := startCLI(t, clitest.WithFreePortFlags("dev")...)
+	expect := func(commandLine, warning string) {
+		t.Helper()
+		got := runCLI(t, append(strings.Fields(commandLine), "--yes", "--ops-url", "http://"+r.addrs.Ops)...)
+		isRight := got.Stderr == ""
+		if warning != "" {
+			isRight = strings.Count(got.Stderr, "Warning: ") == 1 && strings.Count(got.Stderr, warning) == 1
+		}
+		if got.ExitCode != exitOK || !isRight {
+			t.Errorf("%s: got exit code %d and %q on standard error, want 0 and %q once", commandLine, got.ExitCode, got.Stderr, warning)
+		}
+	}
+	sell := func() string {
+		var order api.Reservation
+		request := api.ReserveRequest{SKU: "mug", Quantity: 2}
+		apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", client.NewKey(), request).Decode(t, &order)
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
+		return order.ID
+	}
+	const replay, bundle = "This is a replay", "each component instead: mug."
+	expect("sku put mug --on-hand 10", "")
+	expect("sku put kit --components mug=1", "")
+
+	id := sell()
+	expect("reservation return "+id+" --all --from shipped", "still has 2 sold units")
+	expect("reservation return "+id+" --all --from shipped --json", "still has 2 sold units")
+	expect("reservation cancel-shipment "+id+" --all --happened-at now", "No shipment was canceled")
+	expect("reservation ship "+id+" --all", "")
+	cancelShipment := "reservation cancel-shipment " + id + " --all --idempotency-key label --happened-at " + api.TimeOf(time.Now()).String()
+	expect(cancelShipment, "")
+	expect(cancelShipment, replay)
+	expect("reservation return "+id+" --all --from unshipped", "")
+	expect("reservation ship "+sell()+" --all", "")
+	canceled := sell()
+	expect("reservation return "+canceled+" --all --from unshipped", "")
+	expect("reservation ship "+canceled+" --all", "the order was canceled")
+
+	expect("sku reset-buyers kit", bundle)
+	expect("sku clear-waitlist kit", bundle)
+	expect("sku buyer kit ann --reset", bundle)
+	expect("sku ship kit --sold-before now", bundle)
+	expect("sku buyer mug ann --reset", "")
+	expect("sku bulk --prefix MUG --pause", "No SKU matches")
+
+	for _, commandLine := range []string{"sku restock mug 1", "sku reset-buyers mug", "sku clear-waitlist mug", "sku bulk mug --pause"} {
+		expect(commandLine, "")
+		expect(commandLine+" --idempotency-key first", "")
+		expect(commandLine+" --idempotency-key first", replay)
+	}
+
+	for _, commandLine := range []string{"sku set mug", "sku bulk mug", "sku put mug --replace"} {
+		expect("sku set mug --sale-ends-at 2020-01-01T00:00:00Z", "")
+		expect(commandLine+" --sale-ends-at 2999-01-01T00:00:00Z", "reopens the ended sale")
+	}
+}

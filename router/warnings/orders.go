@@ -1,0 +1,81 @@
+package warnings
+
+import (
+	"fmt"
+
+	"stockade/allocator"
+	"stockade/internal/wording"
+	"stockade/router/api"
+)
+
+// OrderAction is the part of an action on a reservation that its warning depends on. The zero value never warns.
+type OrderAction struct {
+	Op           api.ActionOp
+	From         api.ReturnFrom
+	IsWholeOrder bool // The action has no lines.
+}
+
+// OrderActionOf returns the OrderAction of an action.
+func OrderActionOf(a *api.Action) OrderAction {
+	return OrderAction{Op: a.Op, From: a.From, IsWholeOrder: len(a.Lines) == 0}
+}
+
+// Warning returns the warning for the action, given the reservation in its result. The result does not say how many units
+// have moved, so the warning describes only the state that the action has left. A replay therefore warns like its original.
+func (a OrderAction) Warning(order *allocator.Reservation) string {
+	switch {
+	case !a.IsWholeOrder:
+		return "" // The ledger rejects lines that it cannot apply.
+	case a.Op == api.ActionReturn:
+		return unitsStaySold(a.From, order)
+	case a.Op == api.ActionShip && wasCanceledBeforeShipment(order):
+		return "Nothing was recorded as shipped, because the order was canceled and its units went back on sale. " +
+			"If the goods have left the warehouse, recall them, or remove their units with a stock adjustment."
+	}
+	return ""
+}
+
+// unitsStaySold returns the warning for the return of a whole order that has taken only one kind of units.
+func unitsStaySold(from api.ReturnFrom, order *allocator.Reservation) string {
+	var units int64
+	for _, line := range order.Lines {
+		units += int64(line.Quantity)
+	}
+	if units == 0 || from == "" {
+		return ""
+	}
+	subject := fmt.Sprintf("The order still has %s", wording.Count(units, "sold unit"))
+	if from == api.FromShipped {
+		return subject + ", because this return takes only units whose shipment is recorded. " +
+			"If the buyer has sent the rest back, record the shipment, and repeat the return with a new idempotency key. " +
+			"If the rest never left, return it as unshipped with a new key."
+	}
+	return subject + ", because this return takes only units that have not shipped. " +
+		"When the shipped units come back, return them as shipped with a new idempotency key."
+}
+
+// NoShipmentToCancel returns the warning for the cancellation of all shipments of an order, given its state before.
+func NoShipmentToCancel(order *api.Reservation) string {
+	hasShippedUnits := len(order.Shipped) > 0
+	if order.Unshipped != nil {
+		hasShippedUnits = sumUnits(order.Lines) > sumUnits(order.Unshipped)
+	}
+	if hasShippedUnits {
+		return ""
+	}
+	return "No shipment was canceled, because the order has no units that are recorded as shipped. " +
+		"If the warehouse has yet to report the shipment, cancel it after that report, with a new idempotency key."
+}
+
+func sumUnits(lines []api.Line) (units int64) {
+	for _, line := range lines {
+		units += line.Quantity
+	}
+	return units
+}
+
+// wasCanceledBeforeShipment reports whether all units of an order were returned, and none has shipped. The short form of a
+// purged order has no lines, and does not show that.
+func wasCanceledBeforeShipment(order *allocator.Reservation) bool {
+	return len(order.Lines) > 0 && !order.HasRemainingUnits() && len(order.Shipped) == 0
+}
