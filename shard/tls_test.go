@@ -100,7 +100,7 @@ func checkPeerPortAuthorization(t *testing.T, c *testCluster, certsByName map[st
 func TestNodeIdentityRequiresMatchingCertificate(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "certs")
-		ca, err := certs.OpenAuthority(dir)
+		ca, err := certs.CreateAuthority(dir)
 		must(t, err)
 		certsByName := make(map[string]*certs.Certs)
 		for _, m := range []certs.Member{{Name: "n1"}, {Name: "n2"}, {Name: "r", IsRouter: true}} {

@@ -3,13 +3,17 @@ package main
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/internal/certs"
+	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -45,6 +49,119 @@ func TestNewCANamesWhatToReload(t *testing.T) {
 	for _, want := range []string{"reload haproxy", "Applications", "Backup jobs", "Prometheus", "exporters", "Browsers"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("add-authority printed %q, want it to name %q", out, want)
+		}
+	}
+}
+
+// createCertsWithout creates the certificates of the nodes a and b, removes the given files, and returns the directory.
+func createCertsWithout(t *testing.T, names ...string) string {
+	t.Helper()
+	dir := filepath.Join(t.TempDir(), "certs[1]") // The name is not a pattern.
+	runCLI(t, "certs", "create", dir, "a=10.0.0.1", "b=10.0.0.2").ExpectCodeAndStderr(t, exitOK)
+	for _, name := range names {
+		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+// TestCertsCommandsInWrongDirectory checks that no command creates a CA or a gossip key that no running process knows.
+func TestCertsCommandsInWrongDirectory(t *testing.T) {
+	create := []string{"create", "create a", "create c=10.0.0.3"}
+	change := []string{"add-authority", "remove-authority --yes"}
+	all := slices.Concat(create, change)
+	for name, tt := range map[string]struct {
+		dir      string
+		commands []string
+		want     string
+	}{
+		"a node's machine":   {createCertsWithout(t, "ca.key", "ca.crt", "gossip-keys", "b"), all, "the machine that has ca.key"},
+		"a node's directory": {filepath.Join(createCertsWithout(t), "a"), all, "the machine that has ca.key"},
+		"a client":           {createCertsWithout(t, "ca.key", "gossip-keys", "a", "b"), all, "the machine that has ca.key"},
+		"an empty directory": {t.TempDir(), change, "has no CA"},
+		"a mistyped path":    {filepath.Join(t.TempDir(), "cetrs"), change, "has no CA"},
+		"a lost CA key":      {createCertsWithout(t, "ca.key"), append(create, "remove-authority --yes"), "rotate the CA"},
+		"lost gossip keys":   {createCertsWithout(t, "gossip-keys"), create, filepath.Join("a", "gossip-keys")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			before := readTree(t, filepath.Dir(tt.dir))
+			for _, command := range tt.commands {
+				words := strings.Fields(command)
+				runCLI(t, slices.Concat([]string{"certs", words[0], tt.dir}, words[1:])...).ExpectCodeAndStderr(t, exitError, tt.want)
+				if !maps.Equal(readTree(t, filepath.Dir(tt.dir)), before) {
+					t.Fatalf("certs %s changed files, want no change", command)
+				}
+			}
+		})
+	}
+}
+
+// expectWarnings checks that a command succeeded with one warning for each of the texts.
+func expectWarnings(t *testing.T, got clitest.Result, texts ...string) {
+	t.Helper()
+	hasAll := !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(got.Stderr, text) })
+	if got.ExitCode != exitOK || !hasAll || strings.Count(got.Stderr, "Warning: ") != len(texts) {
+		t.Errorf("the command returned %+v, want success and the warnings %q", got, texts)
+	}
+}
+
+func TestRenewalOfNothingWarns(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "certs")
+	expectWarnings(t, runCLI(t, "certs", "create", dir), "nothing was renewed")
+	expectWarnings(t, runCLI(t, "certs", "create", dir), "nothing was renewed")
+	expectWarnings(t, runCLI(t, "certs", "create", dir, "a=10.0.0.1"))
+	expectWarnings(t, runCLI(t, "certs", "create", dir))
+}
+
+func TestDroppedAddressesWarn(t *testing.T) {
+	dir := createCertsWithout(t)
+	expectWarnings(t, runCLI(t, "certs", "create", dir, "a=10.0.0.1,A.shop.example,old.example"))
+	expectWarnings(t, runCLI(t, "certs", "create", dir, "a=*.shop.example"), "of a no longer covers 10.0.0.1", "of a no longer covers old.example")
+	expectWarnings(t, runCLI(t, "certs", "create", dir, "--router", "b=10.0.0.2"), "no longer covers b.node.stockade")
+	for range 2 { // Compose repeats this command at every start.
+		expectWarnings(t, runCLI(t, "certs", "create", dir, "*=n1,*.stockade.stockade", "--router", "router=r1,r2"))
+	}
+}
+
+// TestUnrelatedGossipKeyWarns follows the first step of a rotation after the file with the keys was lost.
+func TestUnrelatedGossipKeyWarns(t *testing.T) {
+	dir := createCertsWithout(t, "gossip-keys")
+	addKey := []string{"cluster", "keys", "add", "--gossip-key-file", filepath.Join(dir, "gossip-keys")}
+	expectWarnings(t, runCLI(t, addKey...))
+	expectWarnings(t, runCLI(t, "certs", "create", dir, "a"), "none of its previous keys")
+	expectWarnings(t, runCLI(t, addKey...))
+	expectWarnings(t, runCLI(t, "certs", "create", dir, "a"))
+}
+
+func TestLostCAKeyIsReplacedByRotation(t *testing.T) {
+	dir := createCertsWithout(t, "ca.key")
+	trustedFile := filepath.Join(dir, "a", "ca.crt")
+	old := testfile.Read(t, trustedFile)
+	expectWarnings(t, runCLI(t, "certs", "add-authority", dir), "replaces a lost key")
+	if trusted := testfile.Read(t, trustedFile); trusted == old || !strings.Contains(trusted, old) {
+		t.Errorf("node a trusts %s, want the old CA and a new one", trusted)
+	}
+	expectWarnings(t, runCLI(t, "certs", "create", dir))
+	expectWarnings(t, runCLI(t, "certs", "remove-authority", dir, "--yes"))
+	if _, err := certs.Open(filepath.Join(dir, "a"), false); err != nil || strings.Contains(testfile.Read(t, trustedFile), old) {
+		t.Errorf("opening the certificates of a returned %v, want them to work without the old CA", err)
+	}
+}
+
+func TestConcurrentCreationSharesOneCA(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "certs")
+	nodes := strings.Fields("a b c d e f g h")
+	var runs sync.WaitGroup
+	for _, node := range nodes {
+		runs.Go(func() { runCLI(t, "certs", "create", dir, node+"=10.0.0.1").ExpectCodeAndStderr(t, exitOK) })
+	}
+	runs.Wait()
+	for _, node := range nodes {
+		for _, name := range []string{"ca.crt", "gossip-keys"} {
+			if testfile.Read(t, filepath.Join(dir, node, name)) != testfile.Read(t, filepath.Join(dir, name)) {
+				t.Errorf("node %s has its own %s, want the shared one", node, name)
+			}
 		}
 	}
 }

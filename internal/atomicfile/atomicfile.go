@@ -40,6 +40,7 @@ func ReadFile(path string) ([]byte, error) {
 }
 
 // WriteFile atomically and durably creates or replaces a file. Only one caller at a time may write to a path.
+// A file that root replaces keeps its owner, so that a service can still read it.
 func WriteFile(path string, data []byte) error {
 	return Write(path, func(w io.Writer) error {
 		_, err := w.Write(data)
@@ -52,7 +53,7 @@ func Write(path string, writeContent func(io.Writer) error) error {
 	tmp := path + ".tmp"
 	// A leftover file could have wider permissions, or be a link to another file. If it stays, writeSynced fails.
 	_ = syscall.Unlink(tmp)
-	err := writeSynced(tmp, writeContent)
+	err := writeSynced(tmp, path, writeContent)
 	if err == nil {
 		err = os.Rename(tmp, path)
 	}
@@ -63,11 +64,13 @@ func Write(path string, writeContent func(io.Writer) error) error {
 	return platform.SyncDir(filepath.Dir(path))
 }
 
-func writeSynced(path string, writeContent func(io.Writer) error) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, FileMode)
+// writeSynced writes the temporary file tmp, which is going to replace path.
+func writeSynced(tmp, path string, writeContent func(io.Writer) error) error {
+	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, FileMode)
 	if err != nil {
 		return err
 	}
+	platform.CopyOwnerIfRoot(f, path)
 	err = writeContent(f)
 	if err == nil {
 		err = platform.Sync(f)

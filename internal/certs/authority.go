@@ -15,6 +15,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"stockade/internal/atomicfile"
@@ -50,15 +51,22 @@ type Authority struct {
 	trustedPEM []byte // content of trustedCAsFile
 }
 
-// OpenAuthority opens the CA in dir, and creates one if there is none.
+// ErrNoAuthority means that a directory has no file of a CA and no members, so that CreateAuthority can use it.
+var ErrNoAuthority = errors.New("the directory has no CA")
+
+// ErrNoAuthorityKey means that a directory has members and the certificates that they trust, but not the key of a CA.
+var ErrNoAuthorityKey = errors.New("the CA's key is missing")
+
+// wrongMachineAdvice is the next step for an operator who has run a command on the wrong machine.
+const wrongMachineAdvice = "run this command on the machine that has " + authorityKeyFile
+
+// OpenAuthority opens the CA in dir. It never creates one. Its error wraps ErrNoAuthority or ErrNoAuthorityKey if they
+// apply.
 func OpenAuthority(dir string) (*Authority, error) {
 	a := &Authority{dir: filepath.Clean(dir)}
 	files, err := readFiles(a.dir, authorityKeyFile, trustedCAsFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Stat(filepath.Join(a.dir, trustedCAsFile)); err == nil {
-			return nil, fmt.Errorf("%s contains a CA certificate but not its key: put %s back in that directory", a.dir, authorityKeyFile)
-		}
-		return a, a.RotateCA()
+		return nil, a.explainMissingKey()
 	}
 	if err != nil {
 		return nil, err
@@ -72,6 +80,55 @@ func OpenAuthority(dir string) (*Authority, error) {
 		return a, a.writeTrustedCAs(append(own, a.trustedPEM...))
 	}
 	return a, nil
+}
+
+// explainMissingKey returns the error for a directory without authorityKeyFile, which depends on its other contents.
+func (a *Authority) explainMissingKey() error {
+	members, err := a.MemberDirs()
+	if err != nil {
+		return err
+	}
+	_, err = os.Stat(filepath.Join(a.dir, trustedCAsFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	hasTrustedCAs, hasMembers := err == nil, len(members) > 0
+	switch {
+	case hasTrustedCAs && hasMembers:
+		return fmt.Errorf(`cannot use %s, because %w: %s; if that file is lost, rotate the CA, as "stockade certs --help" describes`,
+			a.dir, ErrNoAuthorityKey, wrongMachineAdvice)
+	case hasTrustedCAs:
+		return fmt.Errorf("cannot use %s, because it has %s but no CA key, like the directory of a node or a client: %s, with that file's directory",
+			a.dir, trustedCAsFile, wrongMachineAdvice)
+	case hasMembers:
+		return fmt.Errorf("cannot use %s, because it has certificates but not their CA, as on a node or a router: %s", a.dir, wrongMachineAdvice)
+	}
+	return fmt.Errorf(`cannot use %s, because %w: check the path, and %s; for a new cluster, run "stockade certs create"`,
+		a.dir, ErrNoAuthority, wrongMachineAdvice)
+}
+
+// CreateAuthority creates the first CA in dir. It returns an error if dir already has a CA or members, because no
+// running process would trust the new CA.
+func CreateAuthority(dir string) (*Authority, error) {
+	_, err := OpenAuthority(dir)
+	if err == nil {
+		return nil, fmt.Errorf("%s already has a CA", dir)
+	}
+	if !errors.Is(err, ErrNoAuthority) {
+		return nil, err
+	}
+	a := &Authority{dir: filepath.Clean(dir)}
+	return a, a.RotateCA()
+}
+
+// ReplaceLostAuthority is like RotateCA, for a directory for which OpenAuthority has returned ErrNoAuthorityKey.
+func ReplaceLostAuthority(dir string) error {
+	files, err := readFiles(dir, trustedCAsFile)
+	if err != nil {
+		return err
+	}
+	a := &Authority{dir: filepath.Clean(dir), trustedPEM: files[0]}
+	return a.RotateCA()
 }
 
 // RotateCA creates a new CA, which issues all later certificates. The members continue to trust the previous CAs until
@@ -134,16 +191,28 @@ func (a *Authority) writeTrustedCAs(trustedPEM []byte) error {
 }
 
 // MemberDirs returns the directories of the members that have certificates.
-func (a *Authority) MemberDirs() ([]string, error) {
-	found, err := filepath.Glob(filepath.Join(a.dir, "*", certFile))
-	for i := range found {
-		found[i] = filepath.Dir(found[i])
+func (a *Authority) MemberDirs() (dirs []string, err error) {
+	entries, err := os.ReadDir(a.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
 	}
-	return found, err
+	for _, entry := range entries {
+		dir := filepath.Join(a.dir, entry.Name())
+		if _, err := os.Lstat(filepath.Join(dir, certFile)); err == nil {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs, err
 }
 
 // Issue creates or replaces the certificate of a member, and returns the member's directory.
 func (a *Authority) Issue(m Member, lifetime time.Duration) (dir string, err error) {
+	dir = a.MemberDir(m)
+	return dir, a.signAndWrite(dir, m.certificateTemplate(), lifetime)
+}
+
+// certificateTemplate returns a certificate that has only the subject, the names and the addresses of the member.
+func (m Member) certificateTemplate() *x509.Certificate {
 	suffix := nodeDNSNameSuffix
 	if m.IsRouter {
 		suffix = routerDNSNameSuffix
@@ -160,8 +229,22 @@ func (a *Authority) Issue(m Member, lifetime time.Duration) (dir string, err err
 			cert.DNSNames = append(cert.DNSNames, addr)
 		}
 	}
-	dir = a.MemberDir(m)
-	return dir, a.signAndWrite(dir, cert, lifetime)
+	return cert
+}
+
+// DroppedAddresses returns the host names and IP addresses that the member's current certificate covers, and that a
+// certificate from Issue would not cover. It returns nil if the member has no readable certificate.
+func (a *Authority) DroppedAddresses(m Member) []string {
+	current, err := readMemberCertificate(a.MemberDir(m))
+	if err != nil {
+		return nil
+	}
+	addresses := slices.Clone(current.DNSNames)
+	for _, ip := range current.IPAddresses {
+		addresses = append(addresses, ip.String())
+	}
+	next := m.certificateTemplate()
+	return slices.DeleteFunc(addresses, func(addr string) bool { return next.VerifyHostname(addr) == nil })
 }
 
 // MemberDir returns the directory of a member.
@@ -174,16 +257,24 @@ func (a *Authority) MemberDir(m Member) string {
 
 // Reissue replaces the certificate in a member's directory with a new one for the same names.
 func (a *Authority) Reissue(dir string, lifetime time.Duration) error {
-	text, err := os.ReadFile(filepath.Join(dir, certFile))
+	old, err := readMemberCertificate(dir)
 	if err != nil {
 		return err
 	}
-	old, err := parseCertificates(text)
-	if err != nil {
-		return fmt.Errorf("%s in %s: %w", certFile, dir, err)
-	}
-	template := &x509.Certificate{Subject: old[0].Subject, DNSNames: old[0].DNSNames, IPAddresses: old[0].IPAddresses}
+	template := &x509.Certificate{Subject: old.Subject, DNSNames: old.DNSNames, IPAddresses: old.IPAddresses}
 	return a.signAndWrite(dir, template, lifetime)
+}
+
+func readMemberCertificate(dir string) (*x509.Certificate, error) {
+	text, err := os.ReadFile(filepath.Join(dir, certFile))
+	if err != nil {
+		return nil, err
+	}
+	chain, err := parseCertificates(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s in %s: %w", certFile, dir, err)
+	}
+	return chain[0], nil
 }
 
 // signAndWrite issues a certificate from the template cert, and writes it to dir with its key and the trusted CAs.

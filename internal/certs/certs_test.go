@@ -35,7 +35,7 @@ func check(t testing.TB, err error) {
 // newTestAuthority creates a CA with certificates for the nodes a and b, the router r, and WildcardNodeName.
 func newTestAuthority(t *testing.T) *Authority {
 	t.Helper()
-	a, err := OpenAuthority(filepath.Join(t.TempDir(), "certs"))
+	a, err := CreateAuthority(filepath.Join(t.TempDir(), "certs"))
 	check(t, err)
 	for _, m := range []Member{{Name: "a"}, {Name: "b"}, {Name: "r", IsRouter: true}, {Name: WildcardNodeName}} {
 		_, err := a.Issue(m, year)

@@ -83,3 +83,15 @@ func Owner(info fs.FileInfo) (uid int, known bool) {
 	}
 	return int(s.Uid), true
 }
+
+// CopyOwnerIfRoot gives f the owner and the group of the file at path, if that file exists and this process runs as
+// root. It ignores errors, because root lacks that right in some containers and on some network file systems.
+func CopyOwnerIfRoot(f *os.File, path string) {
+	var stat unix.Stat_t
+	if os.Geteuid() == 0 && unix.Stat(path, &stat) == nil {
+		_ = f.Chown(int(stat.Uid), int(stat.Gid))
+	}
+}
+
+// OpenDirLock opens the file on which TryLock locks a directory. It is the directory itself.
+func OpenDirLock(dir string) (*os.File, error) { return os.Open(dir) }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/windows"
@@ -64,3 +65,11 @@ func IsOwnedByOtherUser(fs.FileInfo) bool { return false }
 
 // Owner always returns false on Windows, which has no numeric user IDs.
 func Owner(fs.FileInfo) (uid int, known bool) { return 0, false }
+
+// CopyOwnerIfRoot does nothing, because a new file inherits its permissions from its directory.
+func CopyOwnerIfRoot(*os.File, string) {}
+
+// OpenDirLock opens the file on which TryLock locks a directory. Windows cannot lock the directory itself.
+func OpenDirLock(dir string) (*os.File, error) {
+	return os.OpenFile(filepath.Join(dir, ".lock"), os.O_RDWR|os.O_CREATE, 0o600)
+}

@@ -23,7 +23,7 @@ type transport struct {
 // function also returns the certificate of a cluster member.
 func newTLSTransport(t testing.TB, acceptPlain bool) (transport, []tls.Certificate) {
 	t.Helper()
-	authority, err := certs.OpenAuthority(filepath.Join(t.TempDir(), "certs"))
+	authority, err := certs.CreateAuthority(filepath.Join(t.TempDir(), "certs"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ func newClientNetwork(t *testing.T, scheme string) clientNetwork {
 		return clientNetwork{t: t}
 	}
 	dir := filepath.Join(t.TempDir(), "certs")
-	authority, err := certs.OpenAuthority(dir)
+	authority, err := certs.CreateAuthority(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

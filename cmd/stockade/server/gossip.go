@@ -60,7 +60,7 @@ func newGossipService(s settings.Values, defaultAddr string) (*gossipService, er
 	}
 	if g.keys == nil && !isLoopback(g.listenAddr) && !s.Bool("insecure") && !s.Bool("accept-plain") {
 		if dir := s.Text("certs"); dir != "" {
-			return nil, fmt.Errorf("the gossip key file %s is missing: copy it from another member's certificate directory, or run stockade certs create again", filepath.Join(dir, GossipKeysFile))
+			return nil, fmt.Errorf("the gossip key file %s is missing: copy it from another member's certificate directory, or from the machine that has ca.key", filepath.Join(dir, GossipKeysFile))
 		}
 		return nil, fmt.Errorf("--gossip %s is reachable from other machines, but gossip is not encrypted: set --gossip-key-file FILE, or pass --insecure if you trust every host on the network", g.listenAddr)
 	}

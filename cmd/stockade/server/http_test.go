@@ -127,7 +127,7 @@ func TestStartingRouterCompletesNoHandshake(t *testing.T) {
 // configuration for clients.
 func startDataServerWithTLS(t *testing.T, isNode bool) (*httpServer, *tls.Config) {
 	t.Helper()
-	authority, err := certs.OpenAuthority(filepath.Join(t.TempDir(), "certs"))
+	authority, err := certs.CreateAuthority(filepath.Join(t.TempDir(), "certs"))
 	if err != nil {
 		t.Fatal(err)
 	}

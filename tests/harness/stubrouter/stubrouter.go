@@ -30,7 +30,7 @@ func Start(t *testing.T, reserve http.HandlerFunc) (routers []*proctest.Process,
 func StartWithHandlers(t *testing.T, handlerFor func(id string) http.Handler) (routers []*proctest.Process, authority string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
-	ca, err := certs.OpenAuthority(dir)
+	ca, err := certs.CreateAuthority(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

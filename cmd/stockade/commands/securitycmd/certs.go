@@ -3,19 +3,15 @@ package securitycmd
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
-	"slices"
+	"io"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/cli"
-	"stockade/cmd/stockade/server"
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/certs"
-	"stockade/shard/cluster/gossip"
 )
 
 // maxCertDays is the largest value of --days. It equals the lifetime of a certificate authority.
@@ -48,7 +44,7 @@ Copy each subdirectory to its machine and pass it to --certs. A node or router
 reloads changed certificates within seconds.
 
 Anyone who has DIR/ca.key can issue certificates for the cluster. Keep that file on
-a machine that does not run a node.
+a machine that does not run a node, and run these commands there.
 
 To rotate the CA, follow these steps. After each command, copy the changed
 files to all machines.
@@ -57,7 +53,9 @@ files to all machines.
   2. Give the new ca.crt to all clients. Reload load balancers and Prometheus,
      and restart applications. Otherwise, they cannot connect after step 3.
   3. Run "create" without names. Members get certificates from the new CA.
-  4. Run "remove-authority", and repeat step 2. Nothing trusts the old CA now.`,
+  4. Run "remove-authority", and repeat step 2. Nothing trusts the old CA now.
+
+The same steps replace a lost ca.key.`,
 		Example: `  stockade certs create certs a=10.0.0.1 b=10.0.0.2 c=10.0.0.3 \
     --router r=10.0.0.4
   stockade certs create certs
@@ -65,27 +63,55 @@ files to all machines.
 	}
 	cmd.AddCommand(newCreateCommandWithMakeAlias(newCertsCreateCommand)...)
 	cmd.AddCommand(
-		newCAChangeCommand("add-authority", "Create a new CA and keep trusting the old one", afterAddingCA, (*certs.Authority).RotateCA),
-		cli.WithWarning(newCAChangeCommand("remove-authority", "Stop trusting all CAs except the newest", afterRemovingCA, (*certs.Authority).DistrustOldCAs)),
+		newCAChangeCommand("add-authority", "Create a new CA and keep trusting the old one", afterAddingCA, addAuthority),
+		cli.WithWarning(newCAChangeCommand("remove-authority", "Stop trusting all CAs except the newest", afterRemovingCA, removeAuthority)),
 	)
 	return cmd
 }
 
-func newCAChangeCommand(use, short, conclusion string, change func(*certs.Authority) error) *cobra.Command {
+func newCAChangeCommand(use, short, conclusion string, change func(dir string, warnings io.Writer) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use + " DIR", Short: short, Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			a, err := certs.OpenAuthority(args[0])
-			if err == nil {
-				err = change(a)
+			dir := args[0]
+			unlock, err := lockDir(cmd.Context(), dir)
+			if err != nil {
+				return err
 			}
-			if err == nil {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "Copy ca.crt from %s to all machines, and replace every copy:\n\n%s\n\n%s\n",
-					args[0], trustInstructions, conclusion)
+			defer unlock()
+			if err := change(dir, cmd.ErrOrStderr()); err != nil {
+				return err
 			}
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "Copy ca.crt from %s to all machines, and replace every copy:\n\n%s\n\n%s\n",
+				dir, trustInstructions, conclusion)
 			return err
 		},
 	}
+}
+
+// addAuthority adds a CA to dir. It does not need the key of the previous CA, so it can replace a lost one.
+func addAuthority(dir string, warnings io.Writer) error {
+	a, err := certs.OpenAuthority(dir)
+	if err == nil {
+		return a.RotateCA()
+	}
+	if !errors.Is(err, certs.ErrNoAuthorityKey) {
+		return err
+	}
+	if err := certs.ReplaceLostAuthority(dir); err != nil {
+		return err
+	}
+	fmt.Fprintf(warnings, "Warning: %s had no ca.key, so the new CA replaces a lost key. "+
+		"Continue only if this directory has the subdirectories of all nodes and routers.\n", dir)
+	return nil
+}
+
+func removeAuthority(dir string, _ io.Writer) error {
+	a, err := certs.OpenAuthority(dir)
+	if err != nil {
+		return err
+	}
+	return a.DistrustOldCAs()
 }
 
 func newCertsCreateCommand() *cobra.Command {
@@ -94,11 +120,12 @@ func newCertsCreateCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create DIR [NODE=ADDRESS,...]...",
 		Short: "Create or renew certificates for nodes and routers",
-		Long: `Create certificates for nodes and routers. The command also creates a CA and a
-gossip key if DIR does not contain them yet.
+		Long: `Create certificates for nodes and routers. In a new directory, the command also
+creates a CA and a gossip key. Otherwise, DIR must contain the CA's key, ca.key.
 
 NODE is the node's --id. ADDRESS is a host name or IP address that clients use to
-reach the node.
+reach the node. The addresses replace those of an existing certificate, and the
+command warns of each address that it drops.
 
 To renew a certificate for the same addresses, pass the name without addresses. To
 renew all certificates in DIR, pass no names. When you remove a member permanently,
@@ -120,7 +147,7 @@ cannot distinguish one node from another.`,
 			if err != nil {
 				return cli.UsageErrorf(cmd, "%v", err)
 			}
-			dirs, err := createCertsAndGossipKeys(args[0], members, time.Duration(days)*24*time.Hour)
+			dirs, err := createCertsAndGossipKeys(cmd, args[0], members, time.Duration(days)*24*time.Hour)
 			for _, dir := range dirs {
 				fmt.Fprintln(cmd.OutOrStdout(), dir)
 			}
@@ -147,62 +174,4 @@ func parseCertMembers(nodes, routers []string) (members []certs.Member, err erro
 		})
 	}
 	return members, nil
-}
-
-// createCertsAndGossipKeys creates or renews the members' certificates in dir, and writes the gossip keys next to each
-// one. Without members, it renews all certificates. It returns the directories to copy to the members' machines.
-func createCertsAndGossipKeys(dir string, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
-	a, err := certs.OpenAuthority(dir)
-	if err != nil {
-		return nil, err
-	}
-	if dirs, err = issueCerts(a, members, validFor); err != nil {
-		return nil, err
-	}
-	keys, err := gossip.ReadKeys(filepath.Join(dir, server.GossipKeysFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		if keys, err = gossip.NewKeys(gossip.NewKey()); err == nil {
-			err = keys.Write(filepath.Join(dir, server.GossipKeysFile))
-		}
-	}
-	for _, memberDir := range dirs {
-		if err == nil {
-			err = keys.Write(filepath.Join(memberDir, server.GossipKeysFile))
-		}
-	}
-	return dirs, err
-}
-
-// issueCerts issues a certificate for each member and returns the members' directories. A member without addresses
-// gets its existing certificate renewed for the same addresses. Without members, all certificates are renewed.
-func issueCerts(a *certs.Authority, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
-	existing, err := a.MemberDirs()
-	if err != nil {
-		return nil, err
-	}
-	if len(members) == 0 {
-		for _, dir := range existing {
-			members = append(members, certs.Member{Name: filepath.Base(dir)})
-		}
-	}
-	isRenewal := func(m certs.Member) bool { return len(m.Addresses) == 0 && slices.Contains(existing, a.MemberDir(m)) }
-	// Validate all members before any certificate is issued. Only the first certificates in a directory may have no
-	// addresses, for a cluster that runs on this machine alone.
-	for _, m := range members {
-		if len(m.Addresses) == 0 && len(existing) > 0 && !isRenewal(m) {
-			return nil, fmt.Errorf("%s has no certificate to renew: for a new member, pass the address that clients use to reach it, as in %s=10.0.0.9", m.Name, m.Name)
-		}
-	}
-	for _, m := range members {
-		dirs = append(dirs, a.MemberDir(m))
-		if isRenewal(m) {
-			err = a.Reissue(a.MemberDir(m), validFor)
-		} else {
-			_, err = a.Issue(m, validFor)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	return dirs, nil
 }
