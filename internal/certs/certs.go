@@ -56,14 +56,18 @@ type Certs struct {
 	dir string
 	// allowPlaintext permits connections without TLS. See Open.
 	allowPlaintext bool
-	current        atomic.Pointer[certSet]
-	cpu            cpuSource
+	// nodeName is the name by which peers verify this process. It is empty for a router. See SetNode.
+	nodeName string
+	current  atomic.Pointer[certSet]
+	cpu      cpuSource
 }
 
 // certSet is the parsed content of a certificate directory at one point in time.
 type certSet struct {
 	rawFiles       []byte // all files concatenated, to detect changes
 	earliestExpiry time.Time
+	expiringFile   string // the file that has the certificate with earliestExpiry
+	trustsAncestor bool   // see Certs.TrustsAncestorOfIssuer
 	roots          *x509.CertPool
 	ownCert        tls.Certificate
 	serverConfigs  [numPortKinds]*tls.Config
@@ -97,8 +101,29 @@ func (c *Certs) AllowsPlaintext() bool { return c != nil && c.allowPlaintext }
 // EarliestExpiry returns the time at which the first of the certificates expires.
 func (c *Certs) EarliestExpiry() time.Time { return c.current.Load().earliestExpiry }
 
+// ExpiringFile returns the name of the file that contains the certificate with the EarliestExpiry.
+func (c *Certs) ExpiringFile() string { return c.current.Load().expiringFile }
+
+// TrustsAncestorOfIssuer reports whether ca.crt has a CA above the one that issued tls.crt or http.crt, such as a
+// company's root. Every client certificate below that CA then has full access. It returns false if c is nil.
+func (c *Certs) TrustsAncestorOfIssuer() bool { return c != nil && c.current.Load().trustsAncestor }
+
+// SetNode declares that the certificates belong to the node with the given ID. It must precede any concurrent use.
+func (c *Certs) SetNode(id string) { c.nodeName = id + nodeDNSNameSuffix }
+
+// CheckCoversNode returns an error if tls.crt is not valid for the node of SetNode. It returns nil for a router.
+func (c *Certs) CheckCoversNode() error { return c.current.Load().checkCoversNode(c.nodeName) }
+
+func (s *certSet) checkCoversNode(nodeName string) error {
+	if nodeName == "" {
+		return nil
+	}
+	return s.ownCert.Leaf.VerifyHostname(nodeName)
+}
+
 // ErrExpired carries the advice for an error for which IsExpiredError returns true.
-var ErrExpired = errors.New("a certificate has expired, or this machine's clock is wrong: create new certificates with stockade certs create, and copy them to each machine")
+var ErrExpired = errors.New("a certificate has expired, or this machine's clock is wrong: run stockade certs create on the machine that has ca.key, " +
+	"and copy the new files to each machine; renew http.crt, and any certificate from your own CA, with its issuer")
 
 // IsExpiredError reports whether err was caused by an expired certificate.
 func IsExpiredError(err error) bool {
@@ -126,21 +151,34 @@ func (c *Certs) CheckHTTPCertCoversHost(host string) (err error) {
 
 // Reload reads the files again, and reports whether they have changed. After an error the previous certificates
 // stay in use, because a file may be only partly written.
+//
+// A node also keeps its certificates while they let peers connect to it and the new ones would not. Each call checks
+// that again, so the new files load once the previous certificate has expired.
 func (c *Certs) Reload() (changed bool, err error) {
 	files, err := readFiles(c.dir, trustedCAsFile, certFile, keyFile, httpCertFile, httpKeyFile)
 	if err != nil {
 		return false, err
 	}
 	all := bytes.Join(files, []byte{0})
-	if old := c.current.Load(); old != nil && bytes.Equal(old.rawFiles, all) {
+	old := c.current.Load()
+	if old != nil && bytes.Equal(old.rawFiles, all) {
 		return false, nil
 	}
 	next := &certSet{rawFiles: all}
 	if err := next.load(files); err != nil {
 		return false, fmt.Errorf("cannot use the certificates in %s: %w", c.dir, err)
 	}
+	if err := next.checkCoversNode(c.nodeName); err != nil && old.isUsableBy(c.nodeName) {
+		return false, fmt.Errorf("cannot use the files in %s, because %s is not this node's certificate (%w): copy this node's own subdirectory there before it restarts",
+			c.dir, certFile, err)
+	}
 	c.current.Store(next)
 	return true, nil
+}
+
+// isUsableBy reports whether the certificate covers a node's name, and is still valid.
+func (s *certSet) isUsableBy(nodeName string) bool {
+	return s.checkCoversNode(nodeName) == nil && verifyChain(s.ownCert, s.roots) == nil
 }
 
 // load initializes s from the contents of the files, which are in the order in which Reload reads them.
@@ -159,17 +197,17 @@ func (s *certSet) load(files [][]byte) error {
 	} else if err != nil {
 		return fmt.Errorf("%s is not a valid certificate for this cluster: %w", certFile, err)
 	}
-	all := append([]*x509.Certificate{s.ownCert.Leaf}, authorities...)
+	s.noteExpiry(trustedCAsFile, authorities)
+	s.examineChain(certFile, s.ownCert, authorities)
 	presented := []tls.Certificate{s.ownCert}
 	if len(files[3])+len(files[4]) > 0 {
 		public, err := parseKeyPair(files[3:], httpCertFile, httpKeyFile)
 		if err != nil {
 			return err
 		}
-		all = append(all, public.Leaf)
+		s.examineChain(httpCertFile, public, authorities)
 		presented = append(presented, public)
 	}
-	s.earliestExpiry = slices.MinFunc(all, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 	s.serverConfigs = [numPortKinds]*tls.Config{
 		PeerPort: s.tlsConfig(func(t *tls.Config) { t.ClientAuth = tls.RequireAndVerifyClientCert }),
 		HTTPPort: s.tlsConfig(func(t *tls.Config) {
@@ -182,6 +220,36 @@ func (s *certSet) load(files [][]byte) error {
 		}),
 	}
 	return nil
+}
+
+// examineChain updates earliestExpiry and trustsAncestor with a certificate and the intermediates in its file. It
+// skips an intermediate that it cannot parse, because a client may not need that one.
+func (s *certSet) examineChain(file string, pair tls.Certificate, authorities []*x509.Certificate) {
+	chain := []*x509.Certificate{pair.Leaf}
+	for _, der := range pair.Certificate[1:] {
+		if cert, err := x509.ParseCertificate(der); err == nil {
+			chain = append(chain, cert)
+		}
+	}
+	s.noteExpiry(file, chain)
+
+	// The trusted CAs also count as intermediates, because ca.crt may contain both the issuer and its ancestor.
+	intermediates := newCertPool(slices.Concat(chain[1:], authorities))
+	options := x509.VerifyOptions{Roots: s.roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+	paths, _ := pair.Leaf.Verify(options) // The CA of http.crt is normally not trusted, so there is no path.
+	const leafAndIssuer = 2
+	if slices.ContainsFunc(paths, func(path []*x509.Certificate) bool { return len(path) > leafAndIssuer }) {
+		s.trustsAncestor = true
+	}
+}
+
+// noteExpiry updates earliestExpiry with the certificates of a file.
+func (s *certSet) noteExpiry(file string, all []*x509.Certificate) {
+	for _, cert := range all {
+		if s.expiringFile == "" || cert.NotAfter.Before(s.earliestExpiry) {
+			s.earliestExpiry, s.expiringFile = cert.NotAfter, file
+		}
+	}
 }
 
 // tlsConfig returns the TLS configuration that all connections share, after change has adjusted it.

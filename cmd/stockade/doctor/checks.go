@@ -114,8 +114,8 @@ func (o *observations) runChecks() (all []Finding) {
 	reported := diagnose.Findings(&o.cluster)
 	checks := machineChecks
 	if diagnose.UnknownStateFinding(&o.cluster) != nil {
-		// These checks only list what package diagnose has reported.
-		checks = append([]check{{name: "data-files"}, {name: "nodes"}}, machineChecks...)
+		// The first two checks only list what package diagnose has reported. A certificate may be the cause.
+		checks = append([]check{{name: "data-files"}, {name: "nodes"}, {name: "certs", run: checkCertificates}}, machineChecks...)
 	} else if len(o.nodes) > 0 {
 		checks = append(o.clusterChecks(), machineChecks...)
 	}
@@ -168,6 +168,9 @@ func (o *observations) convertTroublesForCheck(reported []api.Trouble, check str
 				if n.Fault == nil { // A fault explains why the node does not respond.
 					f.Message = fmt.Sprintf("%s (%s: %v)", f.Message, n.ID, n.adminPortErr)
 				}
+				if o.certificateFailure(n.adminPortErr) != nil {
+					f.Action = fmt.Sprintf("Node %s responds, so first fix its certificates, as the certs check describes. %s", n.ID, f.Action)
+				}
 			}
 		}
 		found = append(found, f.withRemedy(t.Runbook, t.Command, t.Nodes...))
@@ -176,7 +179,7 @@ func (o *observations) convertTroublesForCheck(reported []api.Trouble, check str
 }
 
 // checkNodes reports nodes that are still starting, or that are unreachable from this machine or from other nodes.
-// It skips nodes that are down, because package diagnose reports those.
+// It skips nodes that are down, which package diagnose reports, and failures that checkCertificates reports.
 func checkNodes(o *observations) (found []Finding) {
 	const runbook = "StockadeCutOff"
 	for i := range o.nodes {
@@ -187,6 +190,7 @@ func checkNodes(o *observations) (found []Finding) {
 			found = append(found, newFinding(levelWarning, "Check again shortly. If the node is still starting, its latest log messages show what it is waiting for",
 				"node %s is starting", n.ID).withRemedy("StockadeDown", "journalctl -u stockade@node -n 100", n.ID))
 		case n.adminPortErr != nil && !n.Alive:
+		case o.certificateFailure(n.adminPortErr) != nil:
 		case n.adminPortErr != nil && len(unreachableFrom) > 0:
 			found = append(found, newFinding(LevelProblem, "Fix the network between these machines. The node does not need a restart",
 				"node %s is running but is unreachable from %s and from this machine (%v)", n.ID, strings.Join(unreachableFrom, ", "), n.adminPortErr).withRemedy(runbook, "stockade doctor", n.ID))
@@ -194,9 +198,9 @@ func checkNodes(o *observations) (found []Finding) {
 			found = append(found, newFinding(levelWarning, "Run doctor from a machine that can reach the admin port, or change the node's --ops or --ops-advertise",
 				"node %s is running, but its admin port is unreachable from this machine (%v)", n.ID, n.adminPortErr).withRemedy(runbook, "stockade doctor", n.ID))
 		case len(unreachableFrom) > 0:
-			found = append(found, newFinding(LevelProblem, "Allow connections to the peer port between these machines",
+			found = append(found, newFinding(LevelProblem, "Allow connections to the peer port between these machines, unless their logs show a certificate error",
 				"node %s is running, but its peer port %s is unreachable from %s", n.ID, n.Peer, strings.Join(unreachableFrom, ", ")).withRemedy(runbook, "stockade doctor", unreachableFrom...))
-		case n.dataPortErr != nil:
+		case n.dataPortErr != nil && o.certificateFailure(n.dataPortErr) == nil:
 			found = append(found, newFinding(levelWarning, "Make sure that your API clients can connect to the data port",
 				"the data port of node %s is unreachable from this machine (%v)", n.ID, n.dataPortErr))
 		}
@@ -367,26 +371,6 @@ func checkOpenFiles(o *observations) (found []Finding) {
 		if limit > 0 && (limit < minOpenFileLimit || open > maxOpenFileUsageRatio*limit) {
 			found = append(found, newFinding(levelWarning, "Each connection uses one file descriptor. Raise the limit to 65536 (ulimit -n, or LimitNOFILE in the systemd unit) and restart the "+p.role,
 				"%s %s has %.0f open files, and its limit is %.0f", p.role, p.id, open, limit).withRemedy("", "systemctl edit stockade@"+p.role, p.id))
-		}
-	}
-	return found
-}
-
-// checkCertificates reports certificates that expire soon, and processes that also accept connections without TLS.
-func checkCertificates(o *observations) (found []Finding) {
-	for _, p := range o.processes() {
-		end := p.metrics.sum("stockade_certificate_end_timestamp_seconds")
-		if at := time.Unix(int64(end), 0); end > 0 && time.Until(at) < diagnose.CertExpiryWarning {
-			level := levelWarning
-			if time.Until(at) < diagnose.CertExpiryCritical {
-				level = LevelProblem
-			}
-			found = append(found, newFinding(level, "Create new certificates on the machine that has the CA key, and copy them to the nodes and routers",
-				"a certificate used by %s %s is valid only until %s UTC; TLS connections fail after that time", p.role, p.id, at.UTC().Format(time.DateTime)).withRemedy("StockadeCertificateEnds", "stockade certs create /etc/stockade/certs"))
-		}
-		if p.readiness.AcceptsPlain {
-			found = append(found, newFinding(levelWarning, "Once all nodes, routers and clients use TLS, restart the "+p.role+" without --accept-plain",
-				"%s %s also accepts connections without TLS", p.role, p.id))
 		}
 	}
 	return found

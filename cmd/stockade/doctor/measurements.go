@@ -78,17 +78,19 @@ type processReport struct {
 	readiness  *api.Readiness
 	metrics    metrics // It is nil unless the admin port responded.
 	isStarting bool
+	// certificateErr is the error of a request that failed a certificate check, or nil.
+	certificateErr error
 }
 
 // processes returns the reports of all nodes and routers.
 func (o *observations) processes() (all []processReport) {
 	for i := range o.nodes {
 		n := &o.nodes[i]
-		all = append(all, processReport{"node", n.ID, &o.cluster.Nodes[i], &n.readiness, n.metrics, n.isStarting()})
+		all = append(all, processReport{"node", n.ID, &o.cluster.Nodes[i], &n.readiness, n.metrics, n.isStarting(), o.certificateFailure(n.adminPortErr, n.dataPortErr)})
 	}
 	for i := range o.routers {
 		r := &o.routers[i]
-		all = append(all, processReport{"router", r.ID, nil, &r.readiness, r.metrics, isStartingError(r.adminPortErr)})
+		all = append(all, processReport{"router", r.ID, nil, &r.readiness, r.metrics, isStartingError(r.adminPortErr), o.certificateFailure(r.adminPortErr, r.dataPortErr)})
 	}
 	return all
 }

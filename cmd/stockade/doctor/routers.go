@@ -158,13 +158,15 @@ func (o *observations) examineRouter(r *routerReport) Finding {
 	case isStartingError(r.adminPortErr):
 		return newFinding(levelWarning, "Check again shortly. The router's log shows what it is waiting for",
 			"router %s is starting", r.ID).withRemedy("StockadeDown", showLog, r.ID)
+	case o.certificateFailure(r.adminPortErr) != nil: // checkCertificates reports the failure.
+		return newFinding(levelOK, "", "router %s is running, but was not examined, because a certificate check failed", r.ID)
 	case r.adminPortErr != nil:
 		return newFinding(levelWarning, "Check that the router is running, and run doctor from a machine that can reach its admin port",
 			"the admin port of router %s is unreachable from this machine (%v)", r.ID, r.adminPortErr).withRemedy("StockadeDown", showLog, r.ID)
 	case len(unreachable) > 0:
 		return newFinding(LevelProblem, "Allow connections from the router to the peer port of every node",
 			"requests through router %s fail: it cannot reach the leader of %s", r.ID, api.ShardList(unreachable)).withRemedy("StockadeCutOff", showLog, r.ID)
-	case r.dataPortErr != nil:
+	case r.dataPortErr != nil && o.certificateFailure(r.dataPortErr) == nil:
 		return newFinding(levelWarning, "Make sure that your API clients can connect to the data port",
 			"the data port of router %s is unreachable from this machine (%v)", r.ID, r.dataPortErr)
 	case limit > 0 && resident > maxRouterMemoryRatio*limit:

@@ -79,6 +79,9 @@ func (p *Process) OpenNode(ctx context.Context, s settings.Values) (*Service, er
 	if cfg.NodeID == "" {
 		return nil, fmt.Errorf("data directory %s is new, so the node requires a permanent ID: set --id ID", cfg.DataDir)
 	}
+	if tlsCerts != nil {
+		tlsCerts.SetNode(string(cfg.NodeID))
+	}
 	gossipSvc, err := newNodeGossip(s, cfg)
 	if err != nil {
 		return nil, err

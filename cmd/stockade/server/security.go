@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -40,6 +41,9 @@ type portSecurity struct {
 	rejectLog  *rejectlog.Log
 	rejections *prometheus.CounterVec
 	waitTime   *prometheus.CounterVec
+
+	advertisedAddrs atomic.Pointer[[]string] // The HTTP addresses of a node. Nil for a router, and before the start.
+	loggedExpiry    time.Time                // The expiry time that reloadCerts last logged.
 }
 
 // The values of the "why" label of stockade_tls_refused_total.
@@ -61,14 +65,23 @@ func newPortSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) 
 	}, []string{"port"})
 	expiry := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "stockade_certificate_end_timestamp_seconds",
-		Help: "Earliest expiry time of this process's certificates and CA certificates, as a Unix timestamp. 0 if the process has no certificates.",
+		Help: "Earliest expiry time of this process's certificates, their intermediates and its CA certificates, as a Unix timestamp. 0 if the process has no certificates.",
 	}, func() float64 {
 		if c == nil {
 			return 0
 		}
 		return float64(c.EarliestExpiry().Unix())
 	})
-	r.MustRegister(s.rejections, s.waitTime, expiry)
+	trustsAncestor := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "stockade_certificate_ancestor_trusted",
+		Help: "1 if this process's `ca.crt` contains a CA above the issuer of `tls.crt` or `http.crt`, such as a company's root. Every client certificate below that CA has full access.",
+	}, func() float64 {
+		if c.TrustsAncestorOfIssuer() {
+			return 1
+		}
+		return 0
+	})
+	r.MustRegister(s.rejections, s.waitTime, expiry, trustsAncestor)
 	return s
 }
 
@@ -108,17 +121,6 @@ func (s *portSecurity) wrapHTTPListener(port string, l net.Listener, isOpen func
 		return l
 	}
 	return s.certs.ListenWhileOpen(l, certs.HTTPPort, s.newObserver(port), isOpen)
-}
-
-// warnIfCertOmitsHosts logs a warning for each advertised address that the certificate does not cover. Clients that
-// discover such an address cannot connect to it.
-func (s *portSecurity) warnIfCertOmitsHosts(addresses ...string) {
-	for _, addr := range addresses {
-		host, _, _ := net.SplitHostPort(addr)
-		if err := s.certs.CheckHTTPCertCoversHost(host); err != nil {
-			s.log.Warn("the certificate does not cover an advertised address, so clients cannot connect to it; reissue the certificate with this address, or set --http-advertise and --ops-advertise to addresses that it covers", "address", addr, "error", err)
-		}
-	}
 }
 
 // peerNetwork returns the network for connections to and from nodes. l is the listener of the peer port, or nil for

@@ -87,6 +87,19 @@ func StartSingleNode(t *testing.T, dir, id, program string) *Process {
 	return p
 }
 
+// StartNodeWithCerts starts a cluster of the single node a, whose HTTP ports are free ports of 127.0.0.1.
+func StartNodeWithCerts(t *testing.T, certsDir string, flags ...string) *Process {
+	t.Helper()
+	p := &Process{ID: "a", Dir: t.TempDir()}
+	p.Args = append([]string{
+		"node", "--id", p.ID, "--initial-cluster", "a=" + clitest.RandomLoopbackPrefix() + "1:8402", "--data-dir", p.DataDir(),
+		"--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--certs", certsDir,
+	}, flags...)
+	p.StartWithCleanup(t)
+	p.WaitUntilReady(t)
+	return p
+}
+
 // StartRouter starts a standalone router that runs until the test ends.
 func StartRouter(t *testing.T, id string, args ...string) *Process {
 	t.Helper()
