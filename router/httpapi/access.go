@@ -92,6 +92,15 @@ func (c *call) checkTokenPermissions() error {
 	return nil
 }
 
+// wouldSuffice reports whether a token that was not checked is certain to permit the request. A token with a SKU prefix
+// is not, because the handlers compare their SKUs only with a token that was required.
+func (c *call) wouldSuffice(token *access.Token) bool {
+	if token == nil || token.IsExpired() || token.SKUPrefix != "" || c.route == nil {
+		return false
+	}
+	return token.Role.Includes(c.route.role) && (!c.record.needsStaffRole || token.Role.Includes(roleStaff))
+}
+
 // requireRole returns an error if the client's token lacks the role.
 func (p principal) requireRole(role clusterconfig.Role) error {
 	if p.token == nil || p.token.Role.Includes(role) {

@@ -224,6 +224,39 @@ func TestClusterCertificateReplacesToken(t *testing.T) {
 	newHarness(t).do("GET", "/v1/cluster/tokens", "").wantStatus(http.StatusOK)
 }
 
+// TestLogNamesCertificateIfTokenIsInsufficient sends requests with both a certificate and a token.
+func TestLogNamesCertificateIfTokenIsInsufficient(t *testing.T) {
+	const stopSales, bulkPause = "/v1/cluster/stop-sales", `{"skus":["demo"],"paused":true}`
+	for _, tt := range []struct {
+		token, path, body string
+		isExpired         bool
+		want              string
+	}{
+		{token: "clerk", path: stopSales, want: "token clerk"},
+		{token: "clerk", path: stopSales, isExpired: true, want: "certificate a"},
+		{token: "reader", path: stopSales, want: "certificate a"},
+		{token: "other", path: stopSales, want: "certificate a"},
+		{token: "clerk", path: "/v1/bulk", body: bulkPause, want: "token clerk"},
+		{token: "store", path: "/v1/bulk", body: bulkPause, want: "certificate a"},
+	} {
+		h, headers := newHarnessWithTokens(t)
+		if tt.isExpired {
+			for i := range h.members.cluster.Tokens {
+				h.members.cluster.Tokens[i].ExpiresAtMS = 1
+			}
+		}
+		r := httptest.NewRequest(http.MethodPost, tt.path, strings.NewReader(tt.body))
+		r.Header.Set("Authorization", strings.TrimPrefix(headers[tt.token], "Authorization: "))
+		r.Header.Set("Content-Type", "application/json")
+		r.Header.Set("Idempotency-Key", "k")
+		r.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{{Subject: pkix.Name{CommonName: "a"}}}}}
+		h.send(r).wantStatus(http.StatusOK)
+		if !strings.Contains(h.log.String(), `who="`+tt.want+`"`) {
+			t.Errorf("%s with token %s logged %s, want it to name %s", tt.path, tt.token, h.log, tt.want)
+		}
+	}
+}
+
 // TestPlaintextClientsCannotChangeAccess checks that a node with TLS certificates rejects token changes and
 // restores over plaintext.
 func TestPlaintextClientsCannotChangeAccess(t *testing.T) {

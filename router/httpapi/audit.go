@@ -38,6 +38,7 @@ type requestRecord struct {
 	isReplay      bool // The change had already been made, so this request changed nothing.
 	hadNoEffect   bool // The request changed nothing, and needs no entry in the audit log.
 
+	needsStaffRole      bool // The request needs the staff role, although its route does not.
 	knowsPreviousConfig bool // The leader has returned the cluster configuration from before the change.
 }
 
@@ -172,17 +173,18 @@ func (c *call) logRequest(message string, attrs ...slog.Attr) {
 	}, attrs...)...)
 }
 
-// clientName identifies the client by its token or, if it has none, by its certificate.
+// clientName identifies the client by its token. It names the client's certificate instead if there is no token, or if
+// the token alone might not have been accepted.
 func (c *call) clientName() string {
 	token := c.token
 	if token == nil && c.Access != nil { // The client may have sent a token that was not required.
 		token = c.Access.FindToken(c.head.Header.GetUnique(headerAuthorization))
 	}
 	switch {
+	case c.hasClusterCertificate() && !c.wouldSuffice(token):
+		return "certificate " + c.head.TLS.VerifiedChains[0][0].Subject.CommonName
 	case token != nil:
 		return "token " + token.Name
-	case c.hasClusterCertificate():
-		return "certificate " + c.head.TLS.VerifiedChains[0][0].Subject.CommonName
 	}
 	return "unknown"
 }

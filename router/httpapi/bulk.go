@@ -52,7 +52,8 @@ func ignoreChange(string, api.MergePatch, api.MergePatch) {}
 // changeSKUsInBulk handles POST /v1/bulk.
 func changeSKUsInBulk(c *call, body *api.BulkRequest) error {
 	c.isBulkPause = body.Paused != nil && *body.Paused
-	if err := c.requireRole(roleStaff); err != nil && body.SoldBefore == 0 { // The stock role may only report shipments.
+	c.record.needsStaffRole = body.SoldBefore == 0 // The stock role may only report shipments.
+	if err := c.requireRole(roleStaff); err != nil && c.record.needsStaffRole {
 		return err
 	}
 	result, err := c.runBulkChange(body)
