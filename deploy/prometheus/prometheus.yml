@@ -12,7 +12,7 @@
 #
 #   ca.crt  The cluster's CA certificate.
 #   token   An API token with the read role, which cannot change anything. To create it, run:
-#           stockade token create prometheus --role read > token
+#           (set -C; stockade token create prometheus --role read > token)
 #
 # For a cluster without TLS, set "scheme: http" and remove tls_config. If authentication is off, also remove
 # authorization.

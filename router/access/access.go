@@ -34,6 +34,11 @@ func GenerateToken(name string) (token string, hash []byte) {
 	return token, sum[:]
 }
 
+// TokenName returns the name in the full text of a token.
+func TokenName(token string) string {
+	return strings.TrimPrefix(token[:max(0, strings.LastIndexByte(token, '_'))], tokenPrefix)
+}
+
 // secretPattern matches the secret of a token, as the API's description of tokens defines it.
 var secretPattern = regexp.MustCompile(`^[0-9A-Za-z]{26,}$`)
 
@@ -119,8 +124,7 @@ func (c *Authenticator) FindToken(authorization string) *Token {
 	text := authorization[len(bearerScheme):]
 	var buf [128]byte // It is larger than any valid token, which avoids an allocation.
 	hash := sha256.Sum256(append(buf[:0], text...))
-	name, _ := strings.CutPrefix(text[:max(0, strings.LastIndexByte(text, '_'))], tokenPrefix)
-	t := c.currentTable().tokens[name]
+	t := c.currentTable().tokens[TokenName(text)]
 	if t == nil || subtle.ConstantTimeCompare(hash[:], t.Hash) == 0 {
 		return nil
 	}

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"net/http"
 	"net/url"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -48,7 +47,7 @@ Each token has one role:
   - admin: can also manage nodes, cluster settings, tokens and backups.
 
 A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
-		Example: `  stockade token create admin --role admin > admin.token
+		Example: `  (set -C; stockade token create admin --role admin > admin.token)
   export STOCKADE_TOKEN=@admin.token
   stockade token create shop --role sell --sku-prefix shop: \
     --requests-per-second 5000
@@ -70,12 +69,6 @@ func withTokenFlags(cmd *cobra.Command, want *api.PutTokenRequest) *cobra.Comman
 	return cli.WithAPIFlags(cmd)
 }
 
-// createdToken is an API token together with its secret, which clients send as the bearer token.
-type createdToken struct {
-	api.Token
-	Secret string `json:"token"`
-}
-
 // putToken creates or updates an API token. If newSecret is true, it generates a secret and prints it. Otherwise,
 // it prints the token's settings.
 func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecret bool, header map[string]string) error {
@@ -93,47 +86,20 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 			want.ExpiresAt = api.TimeOf(now.Add(span).Round(time.Second))
 		}
 	}
-	secret := ""
+	request := admin.Request{Method: http.MethodPut, Path: tokensPath + "/" + url.PathEscape(name), Header: header, Body: &want}
 	if newSecret {
-		var hash []byte
-		secret, hash = access.GenerateToken(name)
+		secret, hash := access.GenerateToken(name)
 		want.SHA256 = hex.EncodeToString(hash)
+		return registerAndPrintSecret(cmd, request, createdToken{Token: api.Token{Name: name, Role: want.Role}, Secret: secret})
 	}
-	path := tokensPath + "/" + url.PathEscape(name)
-	body, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodPut, Path: path, Header: header, Body: want})
+	body, err := cli.CallAPI(cmd, request)
 	if err != nil {
 		return err
 	}
-	if !newSecret {
-		return cli.PrintResponse(cmd, body, func(w io.Writer, k *api.Token) {
-			listed, _ := findToken(cmd, name) // Only the list of tokens includes the last use.
-			showTokens(cmd, w, &api.Tokens{Tokens: []api.Token{*cmp.Or(listed, k)}})
-		})
-	}
-	if cmd.Flags().Changed("new-secret") { // The old secret is lost.
-		cli.RecordIrreversibleChange(cmd)
-	}
-	if err := restrictOutputFileToOwner(cmd.OutOrStdout()); err != nil {
-		return err
-	}
-	created := createdToken{Secret: secret}
-	if err := cli.DecodeResponse(body, &created.Token); err != nil {
-		return err
-	}
-	return cli.PrintDocument(cmd, created, func(w io.Writer, created createdToken) { fmt.Fprintln(w, created.Secret) })
-}
-
-// restrictOutputFileToOwner makes out accessible only to its owner if out is a regular file, as after a shell
-// redirection.
-func restrictOutputFileToOwner(out io.Writer) error {
-	f, isFile := out.(*os.File)
-	if !isFile {
-		return nil
-	}
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return err
-	}
-	return f.Chmod(0o600)
+	return cli.PrintResponse(cmd, body, func(w io.Writer, k *api.Token) {
+		listed, _ := findToken(cmd, name) // Only the list of tokens includes the last use.
+		showTokens(cmd, w, &api.Tokens{Tokens: []api.Token{*cmp.Or(listed, k)}})
+	})
 }
 
 func newTokenCreateCommand() *cobra.Command {
@@ -144,13 +110,14 @@ func newTokenCreateCommand() *cobra.Command {
 it cannot be shown again.
 
 If you redirect the output to a file, the command makes the file readable only by
-its owner. Do not redirect to a file that contains a token that you still need. The
-shell empties the file even if the command fails.
+its owner. The shell empties that file before the command starts, so redirect to a
+new file. In the example, "set -C" makes the shell reject a file that exists.
 
 With --from-file, the command registers a token that an application already has,
 for example after a restore. NAME must be the token's original name. The file holds
-no role or limits, so pass those again. The command does not print that token.`,
-		Example: `  stockade token create shop --role sell > shop.token
+no role or limits, so pass those again. The command does not print that token. It
+also accepts a token that was revoked, which then works again.`,
+		Example: `  (set -C; stockade token create shop --role sell > shop.token)
   stockade token create shop --role sell --from-file shop.token`,
 	}
 	path := cmd.Flags().String("from-file", "", "use the existing token in `FILE` instead of generating one")
@@ -199,7 +166,10 @@ func newTokenChangeCommand() *cobra.Command {
 keep their current values.
 
 With --new-secret, the command prints a new token. The old token stops working
-immediately.`,
+immediately. Redirect the output only to a new file, because the shell empties the
+file before the command can read a token from it.`,
+		Example: `  stockade token change shop --valid-for 90d
+  (set -C; stockade token change shop --new-secret > new-shop.token)`,
 	}
 	newSecret := cmd.Flags().Bool("new-secret", false, "replace the secret and print the new token")
 	cli.MarkFlagsDestructive(cmd, "new-secret")
@@ -224,8 +194,12 @@ immediately.`,
 	return withTokenFlags(cmd, &want)
 }
 
+func fetchTokens(cmd *cobra.Command) (*api.Tokens, error) {
+	return cli.FetchJSON[api.Tokens](cmd, admin.Request{Method: http.MethodGet, Path: tokensPath})
+}
+
 func findToken(cmd *cobra.Command, name string) (*api.Token, error) {
-	all, err := cli.FetchJSON[api.Tokens](cmd, admin.Request{Method: http.MethodGet, Path: tokensPath})
+	all, err := fetchTokens(cmd)
 	if err != nil {
 		return nil, err
 	}

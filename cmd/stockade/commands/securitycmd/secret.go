@@ -1,0 +1,133 @@
+package securitycmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/settings"
+	"stockade/router/access"
+	"stockade/router/api"
+)
+
+// createdToken is an API token together with its secret, which clients send as the bearer token.
+type createdToken struct {
+	api.Token
+	Secret string `json:"token"`
+}
+
+// registerAndPrintSecret sends the request that registers a new secret, and prints the secret. The cluster stores only
+// a hash, so every failure after the request must leave the caller a way to get a working token.
+func registerAndPrintSecret(cmd *cobra.Command, request admin.Request, token createdToken) error {
+	isOnlyCredential, err := becomesOnlyCredential(cmd, &token.Token)
+	if err != nil {
+		return err
+	}
+	if file := regularFileOf(cmd.OutOrStdout()); file != nil {
+		if err := file.Chmod(0o600); err != nil {
+			return fmt.Errorf("nothing was changed, because the output file cannot be made private (%w): redirect the output to a file that you own", err)
+		}
+	}
+	// Standard error is often a log, so it gets the secret only on a terminal, or if the caller could not replace it.
+	mayReveal := isOnlyCredential || cli.IsTerminal(cmd.ErrOrStderr())
+	body, err := cli.CallAPI(cmd, request)
+	if err != nil && mayHaveBeenApplied(err) {
+		return token.explainUnprinted("may be in effect, although the request failed", err, mayReveal)
+	}
+	if err != nil {
+		return err
+	}
+	if cmd.Flags().Changed("new-secret") { // The old secret is lost.
+		cli.RecordIrreversibleChange(cmd)
+	}
+	if err := printSecret(cmd, body, token); err != nil {
+		return token.explainUnprinted("is in effect, but cannot be printed", err, mayReveal)
+	}
+	return nil
+}
+
+// becomesOnlyCredential reports whether the caller will need the new secret of a token to manage the cluster. For a caller
+// without a certificate, that is true of the caller's own token, and of the first admin token, which turns authentication on.
+func becomesOnlyCredential(cmd *cobra.Command, changed *api.Token) (bool, error) {
+	existing, err := fetchTokens(cmd)
+	if err != nil {
+		return false, err
+	}
+	loaded, err := settings.Load(cmd.Flags(), settings.ForClientCommands)
+	if err != nil {
+		return false, err
+	}
+	config, err := loaded.ClientTLS()
+	if err != nil {
+		return false, err
+	}
+	usesTLS := slices.ContainsFunc(loaded.AdminURLs(), func(url string) bool { return strings.HasPrefix(url, "https://") })
+	if usesTLS && config != nil && len(config.Certificates) > 0 {
+		return false, nil
+	}
+	if !slices.ContainsFunc(existing.Tokens, func(t api.Token) bool { return t.Role == api.RoleAdmin }) {
+		return changed.Role == api.RoleAdmin, nil
+	}
+	own, err := loaded.Token()
+	return access.TokenName(own) == changed.Name, err
+}
+
+// regularFileOf returns out if it is a regular file, as after a shell redirection. Otherwise, it returns nil.
+func regularFileOf(out io.Writer) *os.File {
+	if file, isFile := out.(*os.File); isFile {
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			return file
+		}
+	}
+	return nil
+}
+
+// mayHaveBeenApplied reports whether the outcome of a failed request is unknown.
+func mayHaveBeenApplied(err error) bool {
+	if problem, isProblem := errors.AsType[*admin.Problem](err); isProblem {
+		return problem.Status == http.StatusGatewayTimeout || problem.Status == http.StatusInternalServerError
+	}
+	return !admin.IsDialError(err)
+}
+
+// printSecret prints a token, whose settings it takes from the body of the cluster's response.
+func printSecret(cmd *cobra.Command, body []byte, token createdToken) error {
+	if err := cli.DecodeResponse(body, &token.Token); err != nil {
+		return err
+	}
+	// Without a handler, a write to a closed pipe would end the process instead of returning an error.
+	brokenPipe := make(chan os.Signal, 1)
+	signal.Notify(brokenPipe, syscall.SIGPIPE)
+	defer signal.Stop(brokenPipe)
+	if err := cli.PrintDocument(cmd, token, func(w io.Writer, token createdToken) { fmt.Fprintln(w, token.Secret) }); err != nil {
+		return err
+	}
+	// A network file system may report a full disk only at the fsync. Some file systems support no fsync.
+	if file := regularFileOf(cmd.OutOrStdout()); file != nil {
+		if err := file.Sync(); !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, syscall.EINVAL) {
+			return err
+		}
+	}
+	return nil
+}
+
+// explainUnprinted returns the error for a secret that was not printed. The error either reveals the secret, or says how
+// to get another one.
+func (t *createdToken) explainUnprinted(state string, cause error, reveal bool) error {
+	failure := fmt.Errorf("the new secret of token %s %s: %w", t.Name, state, cause)
+	if reveal {
+		// The failure is not wrapped, because --json would then print the API's problem document without the secret.
+		return errors.New(failure.Error() + "; save the token now: " + t.Secret)
+	}
+	return fmt.Errorf(`%w; to get another secret, run "stockade token change %s --new-secret"`, failure, t.Name)
+}
