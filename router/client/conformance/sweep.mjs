@@ -1,6 +1,6 @@
 // Reads the calls of the argument sweep from standard input, and prints the outcome of each. See README.md.
 import { readFileSync } from 'node:fs'
-import { Stockade } from '../typescript/stockade.cjs'
+import { Stockade, StockadeError } from '../typescript/stockade.cjs'
 
 /** @typedef {{ method: string, arguments: unknown[] }} Call */
 /** @typedef {{ echo?: string, error?: string }} Outcome */
@@ -30,11 +30,16 @@ function expand(value) {
 
 /** @type {(client: Stockade, call: Call) => Promise<Outcome>} */
 async function make(client, call) {
-  const outcome = client[call.method](...call.arguments.map(expand)) // A method must not throw, but reject its promise.
-  const error = await outcome.then((items) => items[0]?.error, (reason) => reason)
+  let error
+  try {
+    const outcomes = await client[call.method](...call.arguments.map(expand))
+    error = outcomes[0]?.error // Only a batch method returns its error.
+  } catch (thrown) {
+    error = thrown
+  }
   if (!error) return {}
   if (error.problem) return { echo: error.problem.detail }
-  if (error instanceof TypeError || error.kind === 'invalid') return { error: String(error) }
+  if (!(error instanceof StockadeError) || error.kind === 'invalid') return { error: String(error) }
   throw error
 }
 
