@@ -22,6 +22,7 @@ import (
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
+	"stockade/router"
 	"stockade/router/api"
 	"stockade/tests/harness/apitest"
 	"stockade/tests/harness/proctest"
@@ -294,6 +295,8 @@ func TestPostgresAfterRestore(t *testing.T) {
 		}
 		defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
 		await.Eventually(t, "the tables have "+want, func() error { return db.compareTotals(t.Context(), want) })
+		// After an interrupted snapshot, the next run would get another snapshot instead of the changes in between.
+		await.Eventually(t, "the snapshot is complete", func() error { return db.checkSnapshotIsComplete(t.Context()) })
 	}
 
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/a", "", map[string]int{"on_hand": 2})
@@ -348,6 +351,23 @@ func (p *postgres) checkListOfMissingChanges(t *testing.T, backup string) {
 	if len(changes.Orders) != 2 || len(restocks) != 1 || restocks[0].Units != 4 || restocks[0].At == 0 || len(changes.Listed) > 0 {
 		t.Errorf("the list\n%s\nyields %+v, want two orders and the restock of 4 units with its time", list, changes)
 	}
+}
+
+// checkSnapshotIsComplete returns an error while the stored cursor awaits the snapshot of any shard.
+func (p *postgres) checkSnapshotIsComplete(ctx context.Context) error {
+	db, err := pgx.Connect(ctx, p.URL)
+	if err != nil {
+		return err
+	}
+	defer db.Close(ctx)
+	var text string
+	if err := db.QueryRow(ctx, `SELECT cursor FROM stockade_position`).Scan(&text); err != nil {
+		return err
+	}
+	if cursor := router.DecodeEventCursor(text); cursor == nil || cursor.AwaitsSnapshot() {
+		return fmt.Errorf("the cursor %s awaits a snapshot", text)
+	}
+	return nil
 }
 
 // compareTotals returns an error unless the numbers of orders, sold units and SKUs are as described in want.
