@@ -123,6 +123,26 @@ func TestTokenFileIsPrivateBeforeTheRequest(t *testing.T) {
 	}
 }
 
+// TestTokenCreateReadsCallersTokenOnce passes the token as in --token @<(command).
+func TestTokenCreateReadsCallersTokenOnce(t *testing.T) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reader.Close()
+	fmt.Fprint(writer, "stk_ops_SECRET")
+	_ = writer.Close()
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if got := r.Header.Get("Authorization"); got != "Bearer stk_ops_SECRET" {
+			t.Errorf("the %s request has the authorization %q, want the token", r.Method, got)
+		}
+		acceptEveryRequest(w, r)
+	}))
+	defer node.Close()
+	token := fmt.Sprintf("@/dev/fd/%d", reader.Fd())
+	runCLI(t, "token", "create", "till", "--role", "sell", "--token", token, "--ops-url", node.URL).ExpectCodeAndStderr(t, exitOK)
+}
+
 // TestExamplesEraseNoToken checks that every example that redirects a token makes the shell reject an existing file. The
 // shell would otherwise empty the file, even if the command then fails.
 func TestExamplesEraseNoToken(t *testing.T) {

@@ -71,21 +71,21 @@ func checkCertificates(o *observations) (found []Finding) {
 func (o *observations) describeCertificateFailure(p *processReport) Finding {
 	f := newFinding(LevelProblem, "Copy the "+p.role+"'s current subdirectory from the machine that has ca.key, and check that this machine has the current ca.crt",
 		"the certificate of %s %s cannot be verified (%v)", p.role, p.id, p.certificateErr)
-	mayBeLocal := false
-	switch _, isWrongName := errors.AsType[x509.HostnameError](p.certificateErr); {
+	_, isWrongName := errors.AsType[x509.HostnameError](p.certificateErr)
+	switch {
 	case certs.IsExpiredError(p.certificateErr):
 		f.Action = renewalAdvice
-		f = f.withRemedy("StockadeCertificateEnds", renewalCommand)
+		return f.withRemedy("StockadeCertificateEnds", renewalCommand)
 	case o.isClientCertificateRejected(p.certificateErr):
-		f.Message = p.role + " " + p.id + " does not trust the CA of this machine's certificate"
+		f.Message = p.role + " " + p.id + " does not accept this machine's certificate"
 	case isWrongName:
 		f.Action = "Check that the " + p.role + " has its own subdirectory. If its address has changed, reissue its certificate on the machine that has ca.key"
-		mayBeLocal = true
-	default: // If no node can be verified, this machine may only lack their CA.
-		mayBeLocal = !slices.ContainsFunc(o.nodes, func(n nodeReport) bool { return n.adminPortErr == nil })
 	}
+	// If the admin port has responded, a proxy may be in front of the data port. If no node has, this machine may lack their CA.
+	isAnyNodeVerified := slices.ContainsFunc(o.nodes, func(n nodeReport) bool { return n.adminPortErr == nil })
+	hasOtherCA := !isWrongName && p.metrics == nil && isAnyNodeVerified
 	isCutOff := p.node != nil && len(o.nodesThatCannotReach(p.id)) > 0
-	if mayBeLocal && !isCutOff {
+	if !hasOtherCA && !isCutOff {
 		f.Level = levelWarning
 	}
 	return f

@@ -48,8 +48,9 @@ func TestCertificateFindings(t *testing.T) {
 		"a node that lacks the new CA": {func(o *observations) {
 			o.http.Transport = &http.Transport{TLSClientConfig: &tls.Config{Certificates: make([]tls.Certificate, 1)}}
 			o.nodes[2].adminPortErr = unauthorized
-		}, []string{"problem certs node c does not trust the CA"}},
-		"a rejected token": {func(o *observations) { o.nodes[2].adminPortErr = unauthorized }, []string{"warning nodes node c is running"}},
+		}, []string{"problem certs node c does not accept"}},
+		"a proxy in front of the data port": {func(o *observations) { o.nodes[2].dataPortErr = unknownCA }, []string{"warning" + unverifiedC}},
+		"a rejected token":                  {func(o *observations) { o.nodes[2].adminPortErr = unauthorized }, []string{"warning nodes node c is running"}},
 		"a closed admin port and a missing address": {func(o *observations) {
 			o.nodes[2].adminPortErr, o.nodes[2].dataPortErr = errors.New("connection refused"), wrongName
 		}, []string{"warning nodes node c is running", "warning" + unverifiedC}},
@@ -65,6 +66,11 @@ func TestCertificateFindings(t *testing.T) {
 		o := healthyObservations(t)
 		o.scheme, o.http = "https:", new(http.Client)
 		tc.change(o)
+		for i := range o.nodes {
+			if o.nodes[i].adminPortErr != nil {
+				o.nodes[i].metrics = nil
+			}
+		}
 		found := slices.DeleteFunc(o.runChecks(), func(f Finding) bool { return f.Level == levelOK })
 		matches := func(f Finding, want string) bool { return strings.HasPrefix(f.Level+" "+f.Check+" "+f.Message, want) }
 		if !slices.EqualFunc(found, tc.want, matches) {

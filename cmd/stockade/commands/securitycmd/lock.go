@@ -32,7 +32,7 @@ func lockDir(ctx context.Context, dir string) (unlock func(), err error) {
 	defer cancel()
 	for {
 		if isLocked, err := platform.TryLock(lock); isLocked || err != nil {
-			return unlock, nil //nolint:nilerr // A single command is safe without the lock.
+			return unlock, nil
 		}
 		if !sleep.For(ctx, lockRetryInterval) {
 			unlock()

@@ -29,7 +29,12 @@ type createdToken struct {
 // registerAndPrintSecret sends the request that registers a new secret, and prints the secret. The cluster stores only
 // a hash, so every failure after the request must leave the caller a way to get a working token.
 func registerAndPrintSecret(cmd *cobra.Command, request admin.Request, token createdToken) error {
-	isOnlyCredential, err := becomesOnlyCredential(cmd, &token.Token)
+	// Both requests share a client, because the caller's token may come from a pipe that can be read only once.
+	client, err := cli.NewAdminClient(cmd)
+	if err != nil {
+		return err
+	}
+	isOnlyCredential, err := becomesOnlyCredential(cmd, client, &token.Token)
 	if err != nil {
 		return err
 	}
@@ -40,7 +45,8 @@ func registerAndPrintSecret(cmd *cobra.Command, request admin.Request, token cre
 	}
 	// Standard error is often a log, so it gets the secret only on a terminal, or if the caller could not replace it.
 	mayReveal := isOnlyCredential || cli.IsTerminal(cmd.ErrOrStderr())
-	body, err := cli.CallAPI(cmd, request)
+	body, err := client.Do(cmd.Context(), request)
+	err = cli.TranslateError(cmd, "", err)
 	if err != nil && mayHaveBeenApplied(err) {
 		return token.explainUnprinted("may be in effect, although the request failed", err, mayReveal)
 	}
@@ -58,9 +64,13 @@ func registerAndPrintSecret(cmd *cobra.Command, request admin.Request, token cre
 
 // becomesOnlyCredential reports whether the caller will need the new secret of a token to manage the cluster. For a caller
 // without a certificate, that is true of the caller's own token, and of the first admin token, which turns authentication on.
-func becomesOnlyCredential(cmd *cobra.Command, changed *api.Token) (bool, error) {
-	existing, err := fetchTokens(cmd)
+func becomesOnlyCredential(cmd *cobra.Command, client *admin.Client, changed *api.Token) (bool, error) {
+	body, err := client.Do(cmd.Context(), admin.Request{Method: http.MethodGet, Path: tokensPath})
 	if err != nil {
+		return false, cli.TranslateError(cmd, "", err)
+	}
+	var existing api.Tokens
+	if err := cli.DecodeResponse(body, &existing); err != nil {
 		return false, err
 	}
 	loaded, err := settings.Load(cmd.Flags(), settings.ForClientCommands)
@@ -77,6 +87,9 @@ func becomesOnlyCredential(cmd *cobra.Command, changed *api.Token) (bool, error)
 	}
 	if !slices.ContainsFunc(existing.Tokens, func(t api.Token) bool { return t.Role == api.RoleAdmin }) {
 		return changed.Role == api.RoleAdmin, nil
+	}
+	if !cmd.Flags().Changed("new-secret") { // A token that does not exist yet is not the caller's.
+		return false, nil
 	}
 	own, err := loaded.Token()
 	return access.TokenName(own) == changed.Name, err

@@ -194,12 +194,8 @@ file before the command can read a token from it.`,
 	return withTokenFlags(cmd, &want)
 }
 
-func fetchTokens(cmd *cobra.Command) (*api.Tokens, error) {
-	return cli.FetchJSON[api.Tokens](cmd, admin.Request{Method: http.MethodGet, Path: tokensPath})
-}
-
 func findToken(cmd *cobra.Command, name string) (*api.Token, error) {
-	all, err := fetchTokens(cmd)
+	all, err := cli.FetchJSON[api.Tokens](cmd, admin.Request{Method: http.MethodGet, Path: tokensPath})
 	if err != nil {
 		return nil, err
 	}
