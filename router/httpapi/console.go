@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"path"
@@ -59,13 +60,21 @@ func serveConsoleFile(c *call) {
 		return
 	}
 	name := strings.TrimPrefix(c.r.URL.Path, "/console/")
-	if content, contentType, err := readManualFile(name); err == nil {
-		c.w.Header().Set("X-Content-Type-Options", "nosniff")
-		c.setHeader(headerContentType, contentType)
-		c.w.Write(content)
-		return
+	if !writeManualFile(c, name) {
+		http.StripPrefix("/console/", http.FileServerFS(console.Assets())).ServeHTTP(c.w, c.r)
 	}
-	http.StripPrefix("/console/", http.FileServerFS(console.Assets())).ServeHTTP(c.w, c.r)
+}
+
+// writeManualFile responds with a file of the manual, and reports whether that file exists.
+func writeManualFile(c *call, name string) bool {
+	content, contentType, err := readManualFile(name)
+	if err != nil {
+		return false
+	}
+	c.w.Header().Set("X-Content-Type-Options", "nosniff")
+	c.setHeader(headerContentType, contentType)
+	c.w.Write(content)
+	return true
 }
 
 // readManualFile returns a file of the manual with its content type. NAME.html is the page NAME.md as an HTML fragment.
@@ -88,16 +97,29 @@ func readManualFile(name string) (content []byte, contentType string, err error)
 // isManualPath reports whether a path is /docs or below it. People type such paths, and alerts name runbooks by them.
 func isManualPath(urlPath string) bool { return strings.HasPrefix(urlPath+"/", "/docs/") }
 
-// redirectToManual sends a browser from /docs/NAME to that page in the console, or to the contents if there is no such page.
-// The location is relative, so that it also works behind a proxy that adds a prefix.
-func redirectToManual(c *call) {
-	page := strings.TrimSuffix(strings.TrimPrefix(c.r.URL.Path, "/docs/"), ".md")
+// manualContents is the page that lists all other pages.
+const manualContents = "README"
+
+// serveManual handles GET /docs and /docs/NAME. A browser is sent to the console, and other clients get the Markdown.
+func serveManual(c *call) error {
+	page := strings.TrimSuffix(strings.Trim(strings.TrimPrefix(c.r.URL.Path, "/docs"), "/"), ".md")
+	c.w.Header().Set("Vary", "Accept")
+	if c.wantsHTML() {
+		redirectToManual(c, page)
+	} else if !writeManualFile(c, cmp.Or(page, manualContents)+".md") {
+		return noRouteError(c)
+	}
+	return nil
+}
+
+// redirectToManual sends a browser to a page in the console, or to the contents if there is no such page. The location
+// is relative, so that it also works behind a proxy that adds a prefix.
+func redirectToManual(c *call, page string) {
 	if !slices.Contains(manual.Names(), page+".md") {
-		page = "README"
+		page = manualContents
 	}
 	root := "./" + strings.Repeat("../", strings.Count(c.r.URL.EscapedPath(), "/")-1)
 	c.w.Header().Set("Location", root+"#/docs/"+page)
-	c.w.Header().Set("Vary", "Accept")
 	c.out = c.out[:0]
 	c.write(http.StatusFound, htmlUTF8Type)
 }

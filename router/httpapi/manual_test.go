@@ -66,6 +66,23 @@ func TestDocsRedirectsBrowsersToTheManual(t *testing.T) {
 	}
 }
 
+func TestDocsServesMarkdownWithoutBrowser(t *testing.T) {
+	h, _ := newHarnessWithTokens(t)
+	for path, page := range map[string]string{
+		"/docs":                          "README.md",
+		"/docs/":                         "README.md",
+		"/docs/guides/deploy":            "guides/deploy.md",
+		"/docs/runbooks/StockadeDown.md": "runbooks/StockadeDown.md",
+	} {
+		response := httptest.NewRecorder()
+		h.admin.ServeHTTP(response, newRequest("GET", path, "", "Accept: */*"))
+		want := h.do("GET", "/console/"+page, "").wantStatus(http.StatusOK).body
+		if response.Code != http.StatusOK || response.Body.String() != string(want) {
+			t.Errorf("%s returned %d and %.100q, want the text of %s", path, response.Code, response.Body, page)
+		}
+	}
+}
+
 func TestSearchOfManualNeedsNoToken(t *testing.T) {
 	h, _ := newHarnessWithTokens(t)
 	var results []search.Result

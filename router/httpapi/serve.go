@@ -153,9 +153,8 @@ func (c *call) finishTrace() {
 // handler.
 func (c *call) dispatch() error {
 	if c.route == nil {
-		if c.servesManual && c.head.Method == http.MethodGet && isManualPath(c.r.URL.Path) && c.wantsHTML() {
-			redirectToManual(c)
-			return nil
+		if c.servesManual && c.head.Method == http.MethodGet && isManualPath(c.r.URL.Path) {
+			return serveManual(c)
 		}
 		return noRouteError(c)
 	}
@@ -254,8 +253,7 @@ func noRouteError(c *call) error {
 	}
 	if c.allowedMethods == "" {
 		if isManualPath(c.r.URL.Path) {
-			advice = ". To read the manual, open /docs on the admin port in a browser. " +
-				"For the text of a runbook, request /console/runbooks/NAME.md from that port"
+			advice = ". GET /docs on the admin port lists the pages of the manual"
 		}
 		if c.r.URL.Path == devClockRoute.path {
 			advice = cmp.Or(advice, `. Only "stockade dev" without --data-dir can advance its clock`)

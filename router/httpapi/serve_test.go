@@ -159,14 +159,9 @@ func TestNoRoute(t *testing.T) {
 			t.Errorf("%s returned the detail %q, want it to refer to /openapi.json", path, p.Detail)
 		}
 	}
-	for _, path := range []string{"/docs", "/docs/", "/docs/guides/deploy.md"} {
-		if p := h.do("GET", path, "").wantProblem(http.StatusNotFound, problems.PathNotFound); !strings.Contains(p.Detail, "open /docs on the admin port") {
-			t.Errorf("%s returned the detail %q, want it to refer to the manual", path, p.Detail)
-		}
-	}
-	runbook := h.do("GET", "/docs/runbooks/StockadeDown.md", "").wantProblem(http.StatusNotFound, problems.PathNotFound)
-	if !strings.Contains(runbook.Detail, "/console/runbooks/NAME.md") {
-		t.Errorf("the path of a runbook returned the detail %q, want it to name the path that returns the text", runbook.Detail)
+	missingPage := h.do("GET", "/docs/guides/nothing.md", "").wantProblem(http.StatusNotFound, problems.PathNotFound)
+	if !strings.Contains(missingPage.Detail, "/docs on the admin port") {
+		t.Errorf("a missing page returned the detail %q, want it to refer to the manual's contents", missingPage.Detail)
 	}
 	for path, allow := range map[string]string{
 		"/v1/reservations": "POST", "/v1/reservations/" + unknownReservationID: "GET, HEAD", "/v1/skus": "GET, HEAD",
