@@ -155,22 +155,29 @@ func (c *call) logIfAdministrative() {
 		jsonLogAttr("after", jsonOrNil(c.record.after)), jsonLogAttr("detail", c.record.encodeDetail()))
 }
 
-// logRequest writes a log line that identifies the request and its client.
+// logRequest writes a log line that identifies the request and its client. It ignores the level of the log, because
+// these lines are the long-term record of who did what.
 func (c *call) logRequest(message string, attrs ...slog.Attr) {
+	if c.OmitsAdministrationLines {
+		return
+	}
 	var target []any
 	if c.route != nil {
 		for i, name := range c.route.pathParams {
 			target = append(target, slog.String(name, c.pathArgs[i]))
 		}
 	}
-	c.Log.LogAttrs(context.Background(), slog.LevelInfo, message, append([]slog.Attr{
+	line := slog.NewRecord(time.Now(), slog.LevelInfo, message, 0)
+	line.AddAttrs(
 		slog.String("operation", c.operationName()),
 		slog.Group("target", target...),
 		slog.String("who", c.clientName()),
 		slog.String("from", c.clientAddress()),
 		slog.String("request_id", c.requestID()),
 		slog.String("code", c.problemCodeOrOK),
-	}, attrs...)...)
+	)
+	line.AddAttrs(attrs...)
+	_ = c.Log.Handler().Handle(context.Background(), line) // Like slog.Logger, ignore a failed write.
 }
 
 // clientName identifies the client by its token. It names the client's certificate instead if there is no token, or if

@@ -24,6 +24,9 @@ type Config struct {
 	Metrics *Metrics
 	// Log receives internal errors and administrative requests, but no line per sale.
 	Log *slog.Logger
+	// OmitsAdministrationLines turns off the lines about administrative and denied requests, which Log otherwise
+	// receives at every level.
+	OmitsAdministrationLines bool
 	// AllowsPlaintext is set if the node has TLS certificates but also accepts plaintext. Plaintext clients then
 	// cannot change tokens or restore a backup.
 	AllowsPlaintext bool

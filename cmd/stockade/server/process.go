@@ -196,8 +196,13 @@ func (p *Process) markAllStopping() (behindLoadBalancer bool) {
 	for _, s := range p.services {
 		behindLoadBalancer = s.markStopping() || behindLoadBalancer
 	}
-	_, dev := p.settings["nodes"]
-	return behindLoadBalancer && !dev
+	return behindLoadBalancer && !p.isDev()
+}
+
+// isDev reports whether the process is "stockade dev".
+func (p *Process) isDev() bool {
+	_, hasNodes := p.settings["nodes"]
+	return hasNodes
 }
 
 // stop drains all services and then closes them. Both steps are graceful until --stop-timeout has passed.
