@@ -78,7 +78,11 @@ func TestMistypedDestination(t *testing.T) {
 	}
 	for _, name := range []string{"", "events.jsonl", "out/12:00.jsonl", "./a:b@c", "/var/a:b@c", "C:/events.jsonl"} {
 		// The command checks --state next, so this error shows that it took the name for a file.
-		runCLI(t, "events", "--to", name, "--state", "unused").ExpectCodeAndStderr(t, exitUsage, "not allowed for other destinations")
+		got := runCLI(t, "events", "--to", name, "--state", "unused")
+		isWarned := strings.Contains(got.Stderr, "--to is empty")
+		if got.ExitCode != exitUsage || !strings.Contains(got.Stderr, "not allowed for other destinations") || isWarned != (name == "") {
+			t.Errorf("--to %q returned %+v, want the error about --state, and a warning only for an empty name", name, got)
+		}
 	}
 }
 

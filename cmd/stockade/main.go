@@ -66,8 +66,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	cmd, err := root.ExecuteContextC(ctx)
-	err = cli.WarnIfUnconfirmed(cmd, err)
+	cmd, err := root.ExecuteContextC(cli.WithCommandLine(ctx, args))
+	err = cli.WarnIfUnconfirmed(cmd, cli.FlushWarnings(cmd, err))
 	if err == nil {
 		return exitOK
 	}

@@ -38,7 +38,7 @@ func newRootCommand() *cobra.Command {
 		SilenceErrors:     true,
 		SilenceUsage:      true,
 		Version:           build.Version,
-		PersistentPreRunE: cli.ResolveNow,
+		PersistentPreRunE: cli.PrepareCommand,
 	}
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	root.SetHelpFunc(cli.PrintHelp)
@@ -81,6 +81,7 @@ func newRootCommand() *cobra.Command {
 		help.Args = cli.ValidateHelpTopic
 	}
 	cli.AcceptYesFlag(root)
+	cli.UseDecimalIntegers(root)
 	cli.InstallUsageErrors(root)
 	return root
 }

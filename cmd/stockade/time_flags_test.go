@@ -29,7 +29,7 @@ func TestEveryTimeFlagAcceptsNow(t *testing.T) {
 			c.SetContext(t.Context())
 			err := c.ParseFlags([]string{"--" + f.Name, "now", "--ops-url", node.URL})
 			if err == nil {
-				err = cli.ResolveNow(c, nil)
+				err = cli.PrepareCommand(c, nil)
 			}
 			if err != nil || !strings.HasSuffix(f.Value.String(), "Z") {
 				t.Errorf("%s --%s now has the value %q and the error %v, want a time", c.CommandPath(), f.Name, f.Value, err)

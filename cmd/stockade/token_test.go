@@ -47,12 +47,15 @@ func TestInvalidTokenFile(t *testing.T) {
 		{file("stk_shop_" + secret[:25]), "at least 26"},
 		{file("stk_shop_" + secret + "\nstk_shop_" + secret), "nothing else"},
 		{"stk_shop_" + secret, "pass the path of a file"},
-		{"", "pass the path of a file"},
 	} {
 		got := runCLI(t, "token", "create", "shop", "--role", "sell", "--from-file", c.path)
 		got.ExpectCodeAndStderr(t, exitError, c.want)
 		if strings.Contains(got.Stdout+got.Stderr, secret[:10]) {
 			t.Errorf("the error %q contains the secret", got.Stderr)
 		}
+	}
+	got := runCLI(t, "token", "create", "shop", "--role", "sell", "--from-file", "")
+	if got.ExitCode != exitError || !strings.Contains(got.Stderr, "pass the path of a file") {
+		t.Errorf("an empty --from-file returned %+v, want an error that asks for a path", got)
 	}
 }

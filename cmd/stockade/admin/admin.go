@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -86,8 +87,19 @@ func (c *Client) SplitByURL() []*Client {
 	return each
 }
 
-// String returns the client's base URLs, separated by commas.
-func (c *Client) String() string { return strings.Join(c.baseURLs, ", ") }
+// String returns the client's base URLs, as FormatURLs does.
+func (c *Client) String() string { return FormatURLs(c.baseURLs) }
+
+// FormatURLs returns URLs for a message, separated by commas and without their passwords.
+func FormatURLs(urls []string) string {
+	shown := slices.Clone(urls)
+	for i, text := range urls {
+		if parsed, err := url.Parse(text); err == nil && parsed.User != nil {
+			shown[i] = parsed.Redacted()
+		}
+	}
+	return strings.Join(shown, ", ")
+}
 
 // NewHTTPClient returns an HTTP client that uses the certificates and the token in a command's settings. The client
 // has no overall timeout, so callers must set their own deadlines.
@@ -152,6 +164,7 @@ func (c *Client) Do(ctx context.Context, r Request) ([]byte, error) {
 // Stream sends a request and returns the response body as a stream, without a timeout. The caller must close the
 // stream.
 func (c *Client) Stream(ctx context.Context, r Request) (io.ReadCloser, error) {
+	notifyWriteObserver(ctx, r)
 	var dialErrs error // The errors of the URLs that were unreachable.
 	for _, base := range c.urlsFromFirstResponsive(ctx) {
 		response, err := c.sendWithRetries(ctx, base, r)

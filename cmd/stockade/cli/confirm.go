@@ -109,6 +109,7 @@ func Prompt(cmd *cobra.Command, w io.Writer, question string) string {
 
 // ShowTargetCluster prints which cluster a command changes.
 func ShowTargetCluster(cmd *cobra.Command, w io.Writer) {
+	ShowInheritedTarget(cmd)
 	fmt.Fprintf(w, "This command changes %s.\n", describeCluster(cmd))
 }
 

@@ -15,7 +15,7 @@ import (
 const (
 	// nowKeyword is the value of a time flag that stands for the server's current time.
 	nowKeyword = "now"
-	// timeAnnotation marks the flags in which ResolveNow replaces nowKeyword.
+	// timeAnnotation marks the flags in which resolveNow replaces nowKeyword.
 	timeAnnotation = "stockade_time"
 	// wallClockAnnotation marks the commands for which ServerTime reads the wall clock.
 	wallClockAnnotation = "stockade_wall_clock"
@@ -67,8 +67,8 @@ func MarkTimeFlag(flags *pflag.FlagSet, name string) {
 	_ = flags.SetAnnotation(name, timeAnnotation, []string{"true"}) // This fails only for a missing flag.
 }
 
-// ResolveNow replaces the word now in the time flags of cmd with the server's time. It runs before every command.
-func ResolveNow(cmd *cobra.Command, _ []string) error {
+// resolveNow replaces the word now in the time flags of cmd with the server's time.
+func resolveNow(cmd *cobra.Command) error {
 	var unresolved []*pflag.Flag
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		if f.Annotations[timeAnnotation] != nil && f.Value.String() == nowKeyword {
@@ -103,6 +103,7 @@ func AddPeriodFlags(cmd *cobra.Command, defaultSince string) func() (map[string]
 			switch {
 			case text == "":
 			case ago.Set(text) == nil:
+				WarnIfMinutes(cmd, "--"+name, text)
 				agoByName[name] = time.Duration(ago)
 			case new(api.Time).UnmarshalText([]byte(text)) == nil:
 				query[name] = text

@@ -23,12 +23,21 @@ func AddSettingFlags(cmd *cobra.Command, s settings.Scope) {
 	MarkFlagsDestructive(cmd, "insecure", "accept-plain")
 }
 
+// LoadSettings loads the settings of a scope from all sources, and warns of values that are probably not meant.
+func LoadSettings(cmd *cobra.Command, s settings.Scope) (settings.Values, error) {
+	loaded, err := settings.Load(cmd.Flags(), s)
+	for _, warning := range loaded.Warnings() {
+		Warn(cmd, "%s", warning)
+	}
+	return loaded, err
+}
+
 // WithSettings adds the setting flags of a scope to cmd. When the command runs, it loads the settings from all
 // sources and passes them to run.
 func WithSettings(cmd *cobra.Command, s settings.Scope, run func(*cobra.Command, settings.Values) error) *cobra.Command {
 	AddSettingFlags(cmd, s)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		loaded, err := settings.Load(cmd.Flags(), s)
+		loaded, err := LoadSettings(cmd, s)
 		if err != nil {
 			return err
 		}

@@ -20,7 +20,7 @@ func AddTimeFlag(cmd *cobra.Command, at *api.Time, name, usage string) {
 // timeFlag is a pflag.Value for a timestamp.
 type timeFlag struct {
 	at    *api.Time
-	isNow bool // The value is the word now, which ResolveNow has yet to replace.
+	isNow bool // The value is the word now, which resolveNow has yet to replace.
 }
 
 func (f *timeFlag) Type() string { return "TIME" }

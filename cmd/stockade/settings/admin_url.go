@@ -4,11 +4,38 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
+
+	"github.com/spf13/pflag"
 )
 
 // defaultAdminAddr is the default listen address of the admin port.
 const defaultAdminAddr = "127.0.0.1:8401"
+
+// InheritedAdminURLs returns a command's admin URLs and their origin, if the environment has given them, directly or
+// through the configuration file. Otherwise, or if the settings are invalid, the origin is empty.
+func InheritedAdminURLs(flags *pflag.FlagSet) (urls []string, origin string) {
+	loaded, err := Load(flags, ForClientCommands)
+	if err != nil {
+		return nil, ""
+	}
+	key := "ops-url"
+	if !loaded.IsSet(key) {
+		key = "ops"
+	}
+	sources, _ := readSources(flags) // Load has read them without an error.
+	for _, src := range slices.Backward(sources) {
+		if _, given := src.values[key]; !given {
+			continue
+		}
+		if src.describeInherited == nil {
+			break
+		}
+		return loaded.AdminURLs(), src.describeInherited(key)
+	}
+	return nil, ""
+}
 
 // defaultAdminURL returns the URL of the admin port that the validated sources configure for a node or router. A
 // command that shares the settings of such a process thus reaches that process.

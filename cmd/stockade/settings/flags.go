@@ -61,6 +61,6 @@ func AddFlags(cmd *cobra.Command, s Scope) {
 			_ = cmd.Flags().MarkDeprecated(old.Name, old.Help) // The flag exists.
 		}
 	}
-	cmd.Flags().String(configFileKey, "", "read settings from a YAML `FILE` whose keys are the flag names")
+	cmd.Flags().Var(new(configFlag), configFileKey, "read settings from a YAML `FILE` whose keys are the flag names")
 	_ = cmd.MarkFlagFilename(configFileKey, "yaml", "yml")
 }

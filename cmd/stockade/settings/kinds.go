@@ -31,6 +31,7 @@ type Kind struct {
 	allowedValues []string
 	// True if the text is kept as written, even if YAML would parse it as a number.
 	keepRawYAMLText bool
+	isDuration      bool
 	// validate returns an error for an invalid text. The message completes a sentence, as in "must be an integer".
 	validate func(text string) error
 }
@@ -94,7 +95,7 @@ func durationKind(low, high time.Duration) Kind {
 			example = longer
 		}
 	}
-	return Kind{Placeholder: "SPAN", validate: func(text string) error {
+	return Kind{Placeholder: "SPAN", isDuration: true, validate: func(text string) error {
 		d, err := parseDuration(text)
 		if err != nil || d < low || d > high {
 			return fmt.Errorf("must be a duration from %s to %s, such as %s", formatDuration(low), formatDuration(high), example)

@@ -77,7 +77,10 @@ func readSources(flags *pflag.FlagSet) ([]source, error) {
 			delete(src.values, configFileKey)
 		}
 	}
-	configured, err := fileSource(path, from)
+	configured, err := fileSource(configFlagOf(flags), path, from)
+	if path != "" && !flags.Changed(configFileKey) {
+		configured.describeInherited = func(string) string { return "file " + path + ", from " + from }
+	}
 	return []source{configured, environment, given}, err
 }
 
@@ -87,11 +90,14 @@ type source struct {
 	rawScalars      map[string]string       // The file's values as written, before YAML parsed them.
 	describeOrigin  func(key string) string // Says where a key was set.
 	unknownKeyError func(key string) error  // Builds the error for an unknown key.
+	// describeInherited is like describeOrigin, and names the environment variable. It is nil if the command line
+	// shows the source.
+	describeInherited func(key string) string
 }
 
 // fileSource reads the YAML file at path. It returns an empty source if path is empty. from describes the flag or
 // variable that named the file, for error messages.
-func fileSource(path, from string) (source, error) {
+func fileSource(config *configFlag, path, from string) (source, error) {
 	src := source{
 		describeOrigin: func(string) string { return "file " + path },
 		unknownKeyError: func(key string) error {
@@ -104,7 +110,7 @@ func fileSource(path, from string) (source, error) {
 	if path == "" {
 		return src, nil
 	}
-	text, err := os.ReadFile(path)
+	text, err := config.readFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return src, fmt.Errorf("configuration file %s (from %s) does not exist: create the file, or remove %s", path, from, from)
 	}
@@ -147,6 +153,7 @@ func envSource() source {
 			return fmt.Errorf("unknown setting %s in the environment: %s", EnvName(key), unknownSettingAdvice)
 		},
 	}
+	src.describeInherited = src.describeOrigin
 	for _, variable := range os.Environ() {
 		if name, text, _ := strings.Cut(variable, "="); isSettingVariable(variable) {
 			src.values[strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, envPrefix)), "_", "-")] = text
@@ -203,6 +210,7 @@ func (src source) mergeInto(merged Values, s Scope) error {
 		}
 		if setting.Scope&s != 0 {
 			value.Text = cmp.Or(findIgnoringCase(setting.Kind.allowedValues, value.Text), value.Text)
+			value.warning = src.warningAbout(setting, value.Text)
 			merged[key] = value
 		}
 	}

@@ -24,6 +24,8 @@ type Value struct {
 	// YAMLNormalizedText is the value as the first release parsed it from YAML, if that differs from Text. For example,
 	// that release read the node ID 010 as the number 8, and stored "8" in the data directory.
 	YAMLNormalizedText string
+
+	warning string // Set if the value is probably not meant.
 }
 
 // Values holds the validated settings of a command by name. It must not be modified after loading.

@@ -65,11 +65,15 @@ was scheduled.
 The exit code is 1 if the stock does not balance or the run was interrupted. The
 verdict of a rehearsal does not affect the exit code.`,
 		Example: `  stockade dev &
-  stockade bench
-  stockade bench sellout --rate 5000 --duration 30s --html sellout.html
-  stockade bench crowd --rate 20000 --duration 60s --client
-  stockade bench crowd --rate 20000 --duration 60s --draw 60s
-  stockade bench --rate 2000 --json | stockade bench check --slo slo.yaml`,
+  stockade bench --ops-url http://127.0.0.1:8401
+  stockade bench sellout --ops-url http://127.0.0.1:8401 \
+    --rate 5000 --duration 30s --html sellout.html
+  stockade bench crowd --ops-url http://127.0.0.1:8401 \
+    --rate 20000 --duration 60s --client
+  stockade bench crowd --ops-url http://127.0.0.1:8401 \
+    --rate 20000 --duration 60s --draw 60s
+  stockade bench --ops-url http://127.0.0.1:8401 --rate 2000 --json |
+    stockade bench check --slo slo.yaml`,
 		Args: cobra.MaximumNArgs(1),
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
 			return strings.Split(joinedWorkloadNames(), ", "), cobra.ShellCompDirectiveNoFileComp
@@ -145,6 +149,7 @@ func (b *benchCommand) run(cmd *cobra.Command, s settings.Values) (err error) {
 	if err := b.openReportFiles(cmd); err != nil {
 		return errors.Join(err, b.closeAndRemoveEmptyReportFiles())
 	}
+	cli.ShowInheritedTarget(cmd)
 	view := &benchProgress{out: cmd.ErrOrStderr(), quiet: b.quiet}
 	result, err := bench.Run(cmd.Context(), b.cfg, cmd.Root().Version, view.show)
 	view.finishLine()

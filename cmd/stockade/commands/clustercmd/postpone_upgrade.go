@@ -64,6 +64,7 @@ func runPostponeUpgrade(cmd *cobra.Command, args []string) error {
 func parseDeadline(cmd *cobra.Command, text string) (time.Time, error) {
 	var span settings.DurationFlag
 	if span.Set(text) == nil {
+		cli.WarnIfMinutes(cmd, "SPAN", text)
 		now, err := cli.ServerTime(cmd)
 		return now.Add(time.Duration(span)).Truncate(time.Second), err
 	}

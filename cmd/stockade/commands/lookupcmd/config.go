@@ -30,6 +30,9 @@ func newConfigPrintCommand() *cobra.Command {
 		Long: `Print all settings as a YAML file that you can pass to --config. With --origins,
 each line also shows the source of its value.
 
+A value that may contain credentials is printed as "(not shown)". Replace it before
+you use the file.
+
 The command accepts the setting flags of all other commands, so that you can
 preview their effect.
 ` + cli.SettingsHelp,
@@ -44,11 +47,8 @@ preview their effect.
 func printSettings(cmd *cobra.Command, loaded settings.Values, origins bool) error {
 	for _, known := range settings.All {
 		v := loaded[known.Name]
-		if known.Name == "token" && v.Text != "" && !strings.HasPrefix(v.Text, "@") {
-			v.Text = "(not shown)"
-		}
-		if known.Name == "to" && strings.Contains(v.Text, "://") { // Any part of a URL can be a secret.
-			v.Text = "(not shown)"
+		if mayBeSecret(known.Name, v.Text) {
+			v.Text = settings.HiddenText
 		}
 		line := known.Name + ": " + yamlScalar(v.Text)
 		if origins {
@@ -62,6 +62,19 @@ func printSettings(cmd *cobra.Command, loaded settings.Values, origins bool) err
 		}
 	}
 	return nil
+}
+
+// mayBeSecret reports whether the value of a setting may contain credentials.
+func mayBeSecret(name, text string) bool {
+	switch name {
+	case "token":
+		return text != "" && !strings.HasPrefix(text, "@")
+	case "to":
+		return strings.Contains(text, "://") // Any part of a URL can be a secret.
+	case "otlp":
+		return strings.ContainsAny(text, "@?") // The URL has a user or a query.
+	}
+	return false
 }
 
 // yamlScalar formats text so that a YAML parser reads the same text back. It quotes everything except integers and

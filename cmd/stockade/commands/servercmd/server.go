@@ -106,7 +106,7 @@ type runServerFunc func(ctx context.Context, load server.SettingsLoader, version
 func asServerCommand(cmd *cobra.Command, s settings.Scope, run runServerFunc) *cobra.Command {
 	cli.AddSettingFlags(cmd, s)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		load := func() (settings.Values, error) { return settings.Load(cmd.Flags(), s) }
+		load := func() (settings.Values, error) { return cli.LoadSettings(cmd, s) }
 		return run(cmd.Context(), load, cmd.Root().Version, cmd.ErrOrStderr())
 	}
 	return cmd

@@ -39,6 +39,9 @@ Select the SKUs in one of these ways:
   - Use --prefix, --search and --filter, as for "stockade sku list".
   - Use --all.
 
+An empty --prefix, --search or --filter is an error with --delete or --sold-before.
+An empty policy flag resets its setting, as for "stockade sku set".
+
 A negative --delta is rejected for a SKU that has too few available units. To
 record a shortfall for such a SKU instead, pass --allow-negative.
 
@@ -89,7 +92,9 @@ func newSKUBulkCommand() *cobra.Command {
 	addListRejectedFlag(cmd)
 	cli.MarkFlagsDestructive(cli.MarkDestructive(cmd), "all", "pause", "sold-before", "allow-negative", "delete")
 	cli.AddIdempotencyKeyFlag(cmd, &key)
+	cli.MarkSelectors(cmd, []string{"prefix", "search", "filter"}, "delete", "sold-before")
 	policy := newPolicyFlags(cmd)
+	cli.MarkEmptyAsReset(policy.FlagSet)
 	for _, perSKUFlag := range []string{"components", "metadata", "if-match"} {
 		_ = f.MarkHidden(perSKUFlag) // The flag exists.
 	}

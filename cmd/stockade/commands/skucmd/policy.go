@@ -134,6 +134,7 @@ removes that key.`,
 		Args: cobra.ExactArgs(1),
 	})
 	flags := newPolicyFlags(cmd)
+	cli.MarkEmptyAsReset(flags.FlagSet)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		body, header, err := flags.buildRequest(cmd)
 		if err != nil {
