@@ -71,7 +71,10 @@ func TestRecoverWritesLists(t *testing.T) {
 	runCLI(t, "cluster", "recover", node, "--to", file, "--give-up").ExpectCodeAndStderr(t, exitError, "no backup was written", "--last-backup")
 	expectOrders(open+" missing", changed+" missing", later+" missing")
 	runCLI(t, "cluster", "recover", node, "--to", last, "--last-backup", last).ExpectCodeAndStderr(t, exitUsage, "would replace")
-	runCLI(t, "cluster", "recover", node, "--to", file, "--last-backup", last, "--give-up").ExpectCodeAndStderr(t, exitOK)
+	got := runCLI(t, "cluster", "recover", node, "--to", file, "--last-backup", last, "--give-up")
+	if got.ExitCode != exitOK || !strings.Contains(got.Stderr, "kept-new.backup.orders.jsonl") {
+		t.Errorf("the recovery returned %+v, want success and a warning that names the earlier list", got)
+	}
 	expectOrders(open+" reserved", changed+" reserved", later+" missing")
 	if !bytes.Equal(read(file), read(last)) {
 		t.Error("the new backup differs from the last backup, want a copy")

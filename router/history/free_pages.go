@@ -43,7 +43,7 @@ func (s *Store) releaseFreePages(retainedBytes int64) error {
 		return err
 	}
 	if err := s.checkHoleSupport(s.file, pageBytes); err != nil {
-		return fmt.Errorf("free a part of %s: %w", fileName, err)
+		return fmt.Errorf("free a part of %s: %w", FileName, err)
 	}
 	if err := platform.Sync(s.file); err != nil {
 		return err
@@ -126,7 +126,7 @@ type boltMetaPage struct {
 	TxID     uint64
 }
 
-var errUnexpectedFreelist = errors.New("the list of free pages in " + fileName + " is not as expected")
+var errUnexpectedFreelist = errors.New("the list of free pages in " + FileName + " is not as expected")
 
 // readFreelist returns the sorted IDs of the free and pending pages of the last commit, which tx must see. It returns an
 // error unless the file agrees with bbolt's own state.

@@ -125,7 +125,7 @@ func TestReadFreelistAgreesWithBbolt(t *testing.T) {
 	const pageBytes = 256 // Small pages keep the file small.
 	for _, freePages := range []int{10, math.MaxUint16} {
 		dir := t.TempDir()
-		db, err := bbolt.Open(filepath.Join(dir, fileName), 0o600, &bbolt.Options{PageSize: pageBytes})
+		db, err := bbolt.Open(filepath.Join(dir, FileName), 0o600, &bbolt.Options{PageSize: pageBytes})
 		noError(t, err)
 		s := &smallStore{Store: new(Store), t: t}
 		s.db.Store(db)

@@ -191,7 +191,7 @@ func (r *Recorder) deliverPage(ctx context.Context, to shardrpc.Node, d *deliver
 	defer cancel()
 	page, next, err := r.readPage(ctx, d.share, d.cursor)
 	if err != nil {
-		return fmt.Errorf("read %s: %w", fileName, err)
+		return fmt.Errorf("read %s: %w", FileName, err)
 	}
 	receipt, err := sendPage(ctx, to, page)
 	switch {

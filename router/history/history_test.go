@@ -95,7 +95,7 @@ func TestStore(t *testing.T) {
 // start a new file no later than when it reaches the corruption.
 func TestCorruptFileIsReplaced(t *testing.T) {
 	dir := t.TempDir()
-	name := filepath.Join(dir, fileName)
+	name := filepath.Join(dir, FileName)
 	s := openStore(t, dir)
 	if err := s.WriteBatch(batchWithSKUs(2000), nil); err != nil {
 		t.Fatal(err)

@@ -288,7 +288,7 @@ func (p *pull) merge(ctx context.Context, page *handoverPage) error {
 	for retry := newBackoff(); ; {
 		receipt, err := p.recorder.cfg.Store.receivePage(ctx, page)
 		if err != nil {
-			return fmt.Errorf("write %s: %w", fileName, err)
+			return fmt.Errorf("write %s: %w", FileName, err)
 		}
 		if receipt.EntriesBehind == 0 {
 			return nil

@@ -27,7 +27,7 @@ const (
 	rewriteMarginBytes = 128 << 20
 )
 
-var errNoRoomForCopy = errors.New("cannot shrink " + fileName + " because the disk has no room for a copy; free up disk space")
+var errNoRoomForCopy = errors.New("cannot shrink " + FileName + " because the disk has no room for a copy; free up disk space")
 
 // setSizeLimit sets the limit for EnforceRetention.
 func (s *Store) setSizeLimit(now time.Time, configuredBytes, spareDiskBytes int64) {

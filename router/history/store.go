@@ -24,10 +24,10 @@ import (
 	"stockade/internal/platform"
 )
 
-const (
-	fileName    = "history.db"
-	lockTimeout = time.Second
-)
+// FileName is the name of the store's file in a data directory.
+const FileName = "history.db"
+
+const lockTimeout = time.Second
 
 // The file has one bbolt bucket for each kind of data and hour. The name of a bucket is the kind, followed by the
 // hours since 1970 as a big-endian uint32.
@@ -92,7 +92,7 @@ type Store struct {
 // OpenStore opens or creates the store in a data directory. It replaces a corrupt file with an empty one.
 func OpenStore(dir string, log *slog.Logger) (*Store, error) {
 	s := &Store{
-		path:             filepath.Join(dir, fileName),
+		path:             filepath.Join(dir, FileName),
 		log:              log,
 		diskUsage:        disk.Usage,
 		checkHoleSupport: platform.CheckHoleSupport,

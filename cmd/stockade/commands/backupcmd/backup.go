@@ -41,6 +41,10 @@ PLACE, or the value of --to, is one of these destinations:
 The command verifies the backup's checksums and its end during the download. Only
 then does the file appear, and only then are older backups deleted.
 
+The command replaces only an empty file or a backup of the same cluster. It keeps
+any other file under a name that starts with "kept-", and prints a warning. It
+fails if the file belongs to a node.
+
 With --every, the command takes backups on a schedule until you stop it. With
 --keep, it deletes this cluster's oldest backups from the directory. It leaves
 backups of other clusters and unrelated files alone. It warns if the disk is too
@@ -117,7 +121,8 @@ func (b *backupCommand) run(cmd *cobra.Command, args []string) error {
 	tick := time.NewTicker(b.interval)
 	defer tick.Stop()
 	for {
-		if err := b.saveAndPrune(cmd); err != nil && cmd.Context().Err() == nil {
+		// The command does not end by itself, so no warning can wait for its end.
+		if err := cli.FlushWarnings(cmd, b.saveAndPrune(cmd)); err != nil && cmd.Context().Err() == nil {
 			fmt.Fprintf(cmd.ErrOrStderr(), "stockade: backup failed at %s: %v\n", time.Now().Format(time.RFC3339), err)
 		}
 		select {
@@ -142,6 +147,12 @@ func (b *backupCommand) saveAndPrune(cmd *cobra.Command) error {
 	client, err := cli.NewAdminClient(cmd)
 	if err != nil {
 		return err
+	}
+	// A node counts a backup as taken once it has sent it, which would hide a job that can store nothing.
+	if b.destination != "-" {
+		if err := CheckDestination(b.pathFor("")); err != nil {
+			return fmt.Errorf("the backup was not saved: %w", err)
+		}
 	}
 	backup, err := saveFromAny(cmd, client, b.saveFromNodeOrRouter)
 	if err != nil || b.destination == "-" {
@@ -234,12 +245,38 @@ func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (sa
 		}
 		return savedBackup{}, nil
 	}
-	path := b.destination
-	if b.destinationIsDir {
-		path = filepath.Join(b.destination, backupFileName(time.Now(), download.backup.ClusterID))
-	}
-	if err := cli.SaveFileAtomically(path, progressBar, nil); err != nil {
+	clusterID := download.backup.ClusterID
+	path := b.pathFor(clusterID)
+	whenComplete := func(string) error { return keepUnlessBackupOf(cmd, path, clusterID) }
+	if err := cli.SaveFileAtomically(path, progressBar, whenComplete); err != nil {
 		return savedBackup{}, fmt.Errorf("the backup was not saved: %w", err)
 	}
-	return savedBackup{path, progressBar.BytesRead, download.backup.ClusterID}, nil
+	return savedBackup{path, progressBar.BytesRead, clusterID}, nil
+}
+
+// pathFor returns the file for a backup of a cluster that is taken now.
+func (b *backupCommand) pathFor(clusterID string) string {
+	if b.destinationIsDir {
+		return filepath.Join(b.destination, backupFileName(time.Now(), clusterID))
+	}
+	return b.destination
+}
+
+// keepUnlessBackupOf moves the file at path out of the way, unless it is empty or a backup of the given cluster.
+func keepUnlessBackupOf(cmd *cobra.Command, path, clusterID string) error {
+	header := ReadHeader(path)
+	if !HasContent(path) || header != nil && header.ClusterID == clusterID {
+		return nil
+	}
+	label, content, advice := "", "not a readable backup", "The next such file replaces the kept one."
+	if header != nil {
+		label = shortClusterID(header.ClusterID)
+		content = "a backup of another cluster, " + header.ClusterID
+		advice = "To verify or restore that backup, use the kept file."
+	}
+	kept, err := Keep(path, label)
+	if kept != "" {
+		cli.Warn(cmd, "%s was %s, and is kept as %s. %s", path, content, kept, advice)
+	}
+	return err
 }

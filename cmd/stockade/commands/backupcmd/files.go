@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"stockade/raftfsm"
 )
 
 const (
@@ -22,9 +20,14 @@ const (
 	clusterIDPrefixLen = 8
 )
 
+// shortClusterID returns the part of a cluster's ID that file names contain.
+func shortClusterID(clusterID string) string {
+	return clusterID[:min(clusterIDPrefixLen, len(clusterID))]
+}
+
 // backupNameSuffix returns the part of a cluster's backup file names that follows the timestamp.
 func backupNameSuffix(clusterID string) string {
-	return "-" + clusterID[:min(clusterIDPrefixLen, len(clusterID))] + backupSuffix
+	return "-" + shortClusterID(clusterID) + backupSuffix
 }
 
 func backupFileName(at time.Time, clusterID string) string {
@@ -86,12 +89,6 @@ func isBackupOfCluster(dir, name, clusterID string) bool {
 	if suffix, ok := parseBackupName(name); !ok || suffix != backupSuffix && suffix != backupNameSuffix(clusterID) {
 		return false
 	}
-	file, err := os.Open(filepath.Join(dir, name))
-	if err != nil {
-		return false
-	}
-	defer func() { _ = file.Close() }()
-	// The header is readable even if the backup has a newer format, so the error is ignored.
-	backup, _ := raftfsm.NewBackupReader(file)
-	return backup != nil && backup.Header.ClusterID == clusterID
+	header := ReadHeader(filepath.Join(dir, name))
+	return header != nil && header.ClusterID == clusterID
 }

@@ -12,6 +12,7 @@ import (
 	"stockade/cmd/stockade/inspect"
 	"stockade/internal/wording"
 	"stockade/raftfsm"
+	"stockade/router/diagnose"
 )
 
 func newBackupVerifyCommand() *cobra.Command {
@@ -23,6 +24,7 @@ missing, and that the stock balances across all shards. The command does not nee
 running cluster. It needs as much memory as the largest shard.
 
 Given a directory, the command verifies the newest backup of each cluster in it.
+It warns if all of these backups are more than three hours old.
 
 The exit code is 1 if a backup cannot be restored or if there is no backup, so you
 can run the command as a scheduled check.`,
@@ -30,18 +32,10 @@ can run the command as a scheduled check.`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if info, err := os.Stat(args[0]); err != nil || !info.IsDir() {
-				return verifyFile(cmd, args[0])
-			}
-			newest, err := newestBackupPerCluster(args[0])
-			if err != nil {
+				_, err := verifyFile(cmd, args[0])
 				return err
 			}
-			for _, name := range newest {
-				if err := verifyFile(cmd, name); err != nil {
-					return err
-				}
-			}
-			return nil
+			return verifyDir(cmd, args[0])
 		},
 	}
 	cmd.Flags().Bool("json", false, "print the backup's summary as JSON")
@@ -49,22 +43,46 @@ can run the command as a scheduled check.`,
 	return cmd
 }
 
-// verifyFile reads the whole backup at path, checks it and prints a summary.
-func verifyFile(cmd *cobra.Command, path string) error {
-	file, err := os.Open(path)
+// verifyDir verifies the newest backup of each cluster in dir. It warns only if all of them are old, because the
+// backups of a lost cluster stay in the directory.
+func verifyDir(cmd *cobra.Command, dir string) error {
+	paths, err := newestBackupPerCluster(dir)
 	if err != nil {
 		return err
+	}
+	var newest time.Time
+	for _, path := range paths {
+		takenAt, err := verifyFile(cmd, path)
+		if err != nil {
+			return err
+		}
+		if takenAt.After(newest) {
+			newest = takenAt
+		}
+	}
+	if time.Since(newest) > diagnose.MaxBackupAge {
+		cli.Warn(cmd, "the newest backup in %s was taken at %s, more than %.0f hours ago. Check that the backup job runs and succeeds.",
+			dir, newest.Format(time.RFC3339), diagnose.MaxBackupAge.Hours())
+	}
+	return nil
+}
+
+// verifyFile reads the whole backup at path, checks it and prints a summary.
+func verifyFile(cmd *cobra.Command, path string) (takenAt time.Time, err error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return time.Time{}, err
 	}
 	defer func() { _ = file.Close() }()
 	progressBar := cli.NewProgressReader(cmd, file)
 	defer progressBar.Clear()
 	header, totals, err := raftfsm.VerifyBackup(progressBar, nil)
 	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return time.Time{}, fmt.Errorf("%s: %w", path, err)
 	}
 	progressBar.Clear()
 	summary := verifiedBackup{path, inspect.SummarizeBackup(&header, totals)}
-	return cli.PrintDocument(cmd, summary, func(w io.Writer, v verifiedBackup) {
+	return header.TakenAt, cli.PrintDocument(cmd, summary, func(w io.Writer, v verifiedBackup) {
 		fmt.Fprintf(w, "file\t%s\n", v.File)
 		ShowSummary(w, v.Backup)
 	})

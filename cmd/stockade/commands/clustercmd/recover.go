@@ -55,6 +55,10 @@ The command writes these files beside the backup, with one JSON object per line:
   FILE.erasures.jsonl       the erasures of buyers that the backup lacks
   FILE.ends.jsonl           where each shard ends, and the size of each list
 
+The command replaces only empty files. It keeps an existing FILE and its lists
+under names that start with "kept-", and prints a warning. It fails if FILE
+belongs to a node.
+
 Writes that were stored only on the lost disks cannot be recovered. The command
 shows the time from which data may be missing, and asks for confirmation.`,
 		Example: "  stockade cluster recover /mnt/a /mnt/b --to recovered.backup \\\n    --last-backup hourly.backup",
@@ -71,11 +75,11 @@ shows the time from which data may be missing, and asks for confirmation.`,
 }
 
 func (o *recoverOptions) run(cmd *cobra.Command, dirs []string) error {
-	if info, err := os.Stat(o.to); err == nil && !info.Mode().IsRegular() {
-		return fmt.Errorf("%s is not a regular file", o.to)
-	}
 	if isSameFile(o.to, o.lastBackup) {
 		return cli.UsageErrorf(cmd, "--to would replace the last backup: choose a new file")
+	}
+	if err := backupcmd.CheckDestination(o.to); err != nil {
+		return err
 	}
 	stopProgress := cli.ShowElapsed(cmd, "Replaying the logs")
 	found, err := recovery.Recover(dirs, o.lastBackup)
@@ -89,7 +93,7 @@ func (o *recoverOptions) run(cmd *cobra.Command, dirs []string) error {
 		return err
 	}
 	if found.Header == nil {
-		if err := lists.saveOrders(); err != nil {
+		if err := lists.saveOrders(func(string) error { return keepEarlierRecovery(cmd, o.to) }); err != nil {
 			return err
 		}
 		return fmt.Errorf("no backup was written, because %w. %s lists all surviving orders (%d). "+
@@ -141,8 +145,8 @@ func showDataLoss(w io.Writer, r *recovery.Recovery, lists *recoveryLists) {
 DATA LOSS: writes that were stored only in lost or damaged files cannot be recovered.
 %s
 Of the data on these disks, the backup lacks %s and %s.
-Never start a node of cluster %s again.
-It could sell the same units a second time.
+After you restore this backup, never start a node of cluster
+%s again. It could sell the same units a second time.
 `, backupcmd.DescribeMissingChanges(r.Header), wording.Count(len(lists.orders), "order"),
 		wording.Count(lists.countMissingStockChanges(), "stock change"), r.Cluster.ID)
 }
@@ -156,7 +160,8 @@ func saveRecovery(cmd *cobra.Command, r *recovery.Recovery, lists *recoveryLists
 		if summary, err = verifyBackupFile(file); err != nil {
 			return fmt.Errorf("the recovered data is inconsistent (add the directories of more nodes, or restore the latest backup): %w", err)
 		}
-		return nil
+		stopProgress()
+		return keepEarlierRecovery(cmd, path)
 	})
 	stopProgress()
 	if err != nil {

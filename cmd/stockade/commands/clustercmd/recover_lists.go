@@ -79,11 +79,12 @@ func (l *recoveryLists) countMissingStockChanges() (count int) {
 }
 
 func (l *recoveryLists) saveAll() error {
-	return errors.Join(l.saveOrders(), l.saveStockChanges(), l.saveTotals(), l.saveErasures(), l.saveEnds())
+	return errors.Join(l.saveOrders(nil), l.saveStockChanges(), l.saveTotals(), l.saveErasures(), l.saveEnds())
 }
 
-func (l *recoveryLists) saveOrders() error {
-	return saveJSONLines(l.backupPath+ordersSuffix, l.orders, func(o *recovery.Order) any {
+// saveOrders saves the list of orders. whenComplete is the check of cli.SaveFileAtomically.
+func (l *recoveryLists) saveOrders(whenComplete func(file string) error) error {
+	return saveJSONLines(l.backupPath+ordersSuffix, l.orders, whenComplete, func(o *recovery.Order) any {
 		item := missing.OrderItem{ListItem: l.common, Reservation: router.ReservationDocument(l.idSalt, &o.Reservation), StatusInBackup: "missing"}
 		if o.StatusInBackup != 0 {
 			item.StatusInBackup = o.StatusInBackup.String()
@@ -93,7 +94,7 @@ func (l *recoveryLists) saveOrders() error {
 }
 
 func (l *recoveryLists) saveStockChanges() error {
-	return saveJSONLines(l.backupPath+stockChangesSuffix, l.stockChanges, func(c *recovery.StockChange) any {
+	return saveJSONLines(l.backupPath+stockChangesSuffix, l.stockChanges, nil, func(c *recovery.StockChange) any {
 		return missing.StockChangeItem{
 			ListItem:  l.common,
 			ID:        missing.EventID{Cluster: l.cluster, Shard: c.Shard, Position: c.Position}.String(),
@@ -108,13 +109,13 @@ func (l *recoveryLists) saveStockChanges() error {
 }
 
 func (l *recoveryLists) saveTotals() error {
-	return saveJSONLines(l.backupPath+totalsSuffix, l.totals, func(t *recovery.Total) any {
+	return saveJSONLines(l.backupPath+totalsSuffix, l.totals, nil, func(t *recovery.Total) any {
 		return missing.TotalItem{ListItem: l.common, SKU: string(t.SKU), OnHand: new(int64(t.OnHand)), AsOf: l.snapshotID(t.Anchor, t.Index)}
 	})
 }
 
 func (l *recoveryLists) saveErasures() error {
-	return saveJSONLines(l.backupPath+erasuresSuffix, l.erasures, func(e *recovery.Erasure) any {
+	return saveJSONLines(l.backupPath+erasuresSuffix, l.erasures, nil, func(e *recovery.Erasure) any {
 		return missing.ErasureItem{ListItem: l.common, At: api.Time(e.At), BuyerID: e.BuyerID}
 	})
 }
@@ -126,11 +127,11 @@ func (l *recoveryLists) saveEnds() error {
 		missing.TotalList:       len(l.totals),
 		missing.ErasureList:     len(l.erasures),
 	}}
-	return saveJSONLines(l.backupPath+endsSuffix, []missing.EndsItem{item}, func(item *missing.EndsItem) any { return item })
+	return saveJSONLines(l.backupPath+endsSuffix, []missing.EndsItem{item}, nil, func(item *missing.EndsItem) any { return item })
 }
 
 // saveJSONLines writes a file with the document of one item on each line.
-func saveJSONLines[T any](path string, items []T, document func(*T) any) error {
+func saveJSONLines[T any](path string, items []T, whenComplete func(file string) error, document func(*T) any) error {
 	err := saveOutput(path, func(w io.Writer) error {
 		buffered := bufio.NewWriter(w)
 		encoder := json.NewEncoder(buffered)
@@ -141,7 +142,7 @@ func saveJSONLines[T any](path string, items []T, document func(*T) any) error {
 			}
 		}
 		return buffered.Flush()
-	}, nil)
+	}, whenComplete)
 	if err != nil {
 		return fmt.Errorf("cannot save %s: %w", path, err)
 	}
