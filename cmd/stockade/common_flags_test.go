@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -17,116 +16,98 @@ import (
 
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
 
-// TestCommonFlags checks that --dry-run, --json and --yes mean the same in every command that has them. On a terminal,
-// every prompt must name the cluster. Without a terminal, every irreversible command must warn.
+// TestCommonFlags walks every command, and checks the rules that all of them share. A command needs a row in
+// commandRows.
 func TestCommonFlags(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(acceptEveryRequest))
 	defer node.Close()
-	certsDir := filepath.Join(t.TempDir(), "certs")
-	runCLI(t, "certs", "create", certsDir, "a=127.0.0.1").ExpectCodeAndStderr(t, exitOK)
-	// These commands are destructive, but have no warning.
-	exempt := []string{
-		"cluster recover", // It only writes a backup, and fails without confirmation.
-		"cluster replace", "cluster stop-sales", "reservation cancel-shipment", "reservation ship", "sku pause",
-	}
-	restoredNode, reenterArgs := serveRestoredCluster(t)
-	cases := map[string]struct {
-		node       *httptest.Server // It replaces the default node.
-		args       []string
-		setUp      func(*testing.T) []string // Returns the arguments for one run, instead of args.
-		promptArgs []string                  // The arguments that cause a prompt, if args do not.
-		reversible bool
-		needsYes   bool // The command fails without a terminal and without --yes.
-	}{
-		"buyer erase":            {args: []string{"ann"}},
-		"certs remove-authority": {args: []string{certsDir}},
-		"cluster advance-time":   {needsYes: true},
-		"cluster keys remove":    {setUp: createRemovableGossipKey},
-		"cluster remove":         {args: []string{"a"}},
-		"cluster set":            {args: []string{"returns-for", "90d"}, promptArgs: []string{"returns-for", "1d"}, reversible: true},
-		"cluster split":          {},
-		"cluster upgrade":        {},
-		"reenter":                {args: reenterArgs, node: restoredNode},
-		"reservation return":     {args: []string{"r-1", "--all", "--target", node.Listener.Addr().String()}},
-		"restore":                {args: []string{testfile.Write(t, "backup", "content")}},
-		"sku bulk":               {args: []string{"mug", "--delete"}},
-		"sku buyer":              {args: []string{"mug", "ann", "--reset"}},
-		"sku clear-waitlist":     {args: []string{"mug"}},
-		"sku delete":             {args: []string{"mug"}},
-		"sku import":             {args: []string{testfile.Write(t, "stock.csv", "sku,on_hand\nmug,7\n")}},
-		"sku reset-buyers":       {args: []string{"mug"}},
-		"sku ship":               {args: []string{"mug", "--sold-before", "now"}},
-		"sku undo":               {args: []string{"job"}, reversible: true},
-		"token change":           {args: []string{"shop", "--new-secret"}},
-		"token revoke":           {args: []string{"shop"}},
-	}
-	eachCommand(newRootCommand(), func(c *cobra.Command) {
-		has := func(flag string) bool { return c.Flags().Lookup(flag) != nil && !c.Flag(flag).Hidden }
-		name := strings.TrimPrefix(c.CommandPath(), "stockade ")
-		if c.Annotations[cli.DestructiveAnnotation] != "" && !has("yes") && !slices.Contains(exempt, name) {
-			t.Errorf("%s is destructive: wrap it in cli.WithWarning, or exempt it if it can be undone", name)
-		}
-		if has("ops-url") && has("json") && c.Flag("yes") == nil {
-			t.Errorf("%s rejects --yes, which other commands that call the API accept", name)
-		}
-		if !has("dry-run") && !has("yes") {
+	rows := commandRows(t)
+	eachCommand(newRootCommand(), func(cmd *cobra.Command) {
+		if isGroup := cmd.HasSubCommands() && !cmd.LocalNonPersistentFlags().HasFlags(); isGroup {
 			return
 		}
+		words := strings.Fields(cmd.CommandPath())[1:]
+		name := strings.Join(words, " ")
+		row, hasRow := rows[name]
+		if !hasRow {
+			t.Errorf("%s has no row in commandRows", name)
+			return
+		}
+		delete(rows, name)
+		row.node = cmp.Or(row.node, node)
+		c := &walkedCommand{Command: cmd, commandRow: row, words: words}
 		t.Run(name, func(t *testing.T) {
-			test, ok := cases[name]
-			if !ok {
-				t.Fatal("the command has --dry-run or --yes, so add it to the cases of this test")
-			}
-			node := cmp.Or(test.node, node)
-			runWith := func(flags ...string) clitest.Result {
-				if test.setUp != nil {
-					test.args = test.setUp(t)
-				}
-				if has("ops-url") {
-					flags = append(flags, "--ops-url", node.URL)
-				}
-				return runCLI(t, slices.Concat(strings.Fields(name), test.args, flags)...)
-			}
-			if has("dry-run") && has("json") {
-				got := runWith("--dry-run", "--json")
-				got.ExpectCodeAndStderr(t, exitOK)
-				var document map[string]any
-				if err := json.Unmarshal([]byte(got.Stdout), &document); err != nil || len(document) == 0 {
-					t.Errorf("--dry-run --json printed %q, want a JSON object", got.Stdout)
-				}
-			}
-			if has("yes") && strings.Contains(c.Flag("yes").Usage, "prompt") {
-				args := test.args
-				if test.promptArgs != nil {
-					args = test.promptArgs
-				}
-				got := declinePrompt(t, slices.Concat(strings.Fields(name), args, []string{"--ops-url", node.URL})...)
-				if want := "This command changes cluster c-17 at " + node.URL + ".\nType "; !strings.Contains(got, want) {
-					t.Errorf("on a terminal, the command printed %q, want it to contain %q", got, want)
-				}
-			}
-			if has("yes") {
-				confirmed := []string{"--yes"}
-				if has("json") {
-					confirmed = append(confirmed, "--json")
-				}
-				runWith(confirmed...).ExpectCodeAndStderr(t, exitOK)
-				got := runWith()
-				if test.needsYes {
-					got.ExpectCodeAndStderr(t, exitError, "pass --yes")
-					return
-				}
-				if warned := strings.Contains(got.Stderr, "cannot be undone"); got.ExitCode != exitOK || warned == test.reversible {
-					t.Errorf("without --yes, got exit code %d and %q, want success and a warning: %v",
-						got.ExitCode, got.Stderr, !test.reversible)
-				}
-			}
+			t.Run("confirmation", c.checkConfirmation)
+			t.Run("files", c.checkFiles)
+			t.Run("target", c.checkTarget)
+			t.Run("values", c.checkValues)
 		})
 	})
+	for name := range rows {
+		t.Errorf("commandRows has a row for %s, which is not a command", name)
+	}
+}
+
+// destructiveWithoutWarning lists the commands that are destructive, but have no warning.
+var destructiveWithoutWarning = []string{
+	"cluster recover", // It only writes a backup, and fails without confirmation.
+	"cluster replace", "cluster stop-sales", "reservation cancel-shipment", "reservation ship", "sku pause",
+}
+
+// checkConfirmation checks that --dry-run, --json and --yes mean the same in every command that has them. On a
+// terminal, every prompt must name the cluster. Without a terminal, every irreversible command must warn.
+func (c *walkedCommand) checkConfirmation(t *testing.T) {
+	has := func(flag string) bool { return c.Flags().Lookup(flag) != nil && !c.Flag(flag).Hidden }
+	isExempt := slices.Contains(destructiveWithoutWarning, strings.Join(c.words, " "))
+	if c.Annotations[cli.DestructiveAnnotation] != "" && !has("yes") && !isExempt {
+		t.Error("the command is destructive: wrap it in cli.WithWarning, or exempt it if it can be undone")
+	}
+	if has("ops-url") && has("json") && c.Flag("yes") == nil {
+		t.Error("the command rejects --yes, which other commands that call the API accept")
+	}
+	runWith := func(flags ...string) clitest.Result {
+		if has("ops-url") {
+			flags = append(flags, "--ops-url", c.node.URL)
+		}
+		return runCLI(t, slices.Concat(c.words, c.argsForRun(t), flags)...)
+	}
+	if has("dry-run") && has("json") {
+		got := runWith("--dry-run", "--json")
+		got.ExpectCodeAndStderr(t, exitOK)
+		var document map[string]any
+		if err := json.Unmarshal([]byte(got.Stdout), &document); err != nil || len(document) == 0 {
+			t.Errorf("--dry-run --json printed %q, want a JSON object", got.Stdout)
+		}
+	}
+	if !has("yes") {
+		return
+	}
+	if strings.Contains(c.Flag("yes").Usage, "prompt") {
+		args := c.args
+		if c.promptArgs != nil {
+			args = c.promptArgs
+		}
+		got := declinePrompt(t, slices.Concat(c.words, args, []string{"--ops-url", c.node.URL})...)
+		if want := "This command changes cluster c-17 at " + c.node.URL + ".\nType "; !strings.Contains(got, want) {
+			t.Errorf("on a terminal, the command printed %q, want it to contain %q", got, want)
+		}
+	}
+	confirmed := []string{"--yes"}
+	if has("json") {
+		confirmed = append(confirmed, "--json")
+	}
+	runWith(confirmed...).ExpectCodeAndStderr(t, exitOK)
+	got := runWith()
+	if c.needsYes {
+		got.ExpectCodeAndStderr(t, exitError, "pass --yes")
+		return
+	}
+	if warned := strings.Contains(got.Stderr, "cannot be undone"); got.ExitCode != exitOK || warned == c.reversible {
+		t.Errorf("without --yes, got exit code %d and %q, want success and a warning: %v", got.ExitCode, got.Stderr, !c.reversible)
+	}
 }
 
 // TestPromptNamesAddressWithoutClusterStatus uses a token that may not read the cluster's status.
@@ -163,15 +144,6 @@ func declinePrompt(t *testing.T, args ...string) string {
 		t.Errorf("%v returned %v, want it to be canceled", args, err)
 	}
 	return output.String()
-}
-
-// createRemovableGossipKey creates a file with two keys, and returns the arguments that select the second key.
-func createRemovableGossipKey(t *testing.T) []string {
-	t.Helper()
-	fileFlag := "--gossip-key-file=" + filepath.Join(t.TempDir(), "keys")
-	runCLI(t, "cluster", "keys", "add", fileFlag).ExpectCodeAndStderr(t, exitOK)
-	names := strings.Fields(runCLI(t, "cluster", "keys", "add", fileFlag).Stdout)
-	return []string{names[len(names)-1], fileFlag}
 }
 
 func TestFailedReadAfterIrreversibleChangeWarns(t *testing.T) {
@@ -236,7 +208,8 @@ func TestPartialBulkDeletionWarns(t *testing.T) {
 func acceptEveryRequest(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	if r.URL.Path == "/v1/cluster" {
-		fmt.Fprintln(w, `{"cluster_id":"c-17","format":7,"nodes":[{"id":"a","alive":true,"format":8}],"shards":[{},{"idle":true}]}`)
+		const cluster = `{"cluster_id":"c-17","format":7,"nodes":[{"id":"a","alive":true,"format":8,"http":%q}],"shards":[{},{"idle":true}]}`
+		fmt.Fprintf(w, cluster, r.Host)
 		return
 	}
 	if r.URL.Path == "/v1/cluster/advance-time" {

@@ -78,6 +78,38 @@ func TestDeployedSettingsExist(t *testing.T) {
 	}
 }
 
+var (
+	// deployedCommandPattern matches the arguments of a container or a unit, as a line or as a list in either YAML style.
+	deployedCommandPattern = regexp.MustCompile(
+		`ExecStart=\S+/stockade (.+)|(?:command: \[|args: \[|CMD \["/stockade",)(.*?)\]|args:\n((?: +(?:- |\{\{-).*\n)+)`)
+	// listSyntaxPattern matches what separates those arguments: YAML's syntax, comments and a template's conditions.
+	listSyntaxPattern = regexp.MustCompile(`\{\{-.*| # .*| - |"|, `)
+	// templateValuePattern matches a value that the chart or systemd inserts.
+	templateValuePattern = regexp.MustCompile(`\{\{ .*? \}\}|%i`)
+)
+
+// TestDeployedCommandsGetNoWarning checks that the units, Compose and the chart pass no value that is reported as a
+// probable mistake.
+func TestDeployedCommandsGetNoWarning(t *testing.T) {
+	for _, name := range append(deployFiles, "kubernetes/chart/templates/stockade.yaml") {
+		checked := 0
+		for _, match := range deployedCommandPattern.FindAllStringSubmatch(testfile.Read(t, filepath.Join(deployDir, name)), -1) {
+			line := listSyntaxPattern.ReplaceAllString(strings.Join(match[1:], ""), " ")
+			args := strings.Fields(templateValuePattern.ReplaceAllString(line, "node"))
+			if strings.HasPrefix(args[0], "--") { // These are the arguments of Prometheus.
+				continue
+			}
+			checked++
+			if _, complaints := parseOnly(t, args...); complaints != "" {
+				t.Errorf("%s: %q printed %q, want nothing", name, args, complaints)
+			}
+		}
+		if checked == 0 {
+			t.Errorf("found no command in %s, want at least one", name)
+		}
+	}
+}
+
 // gracePeriodPattern matches the number of seconds that a service manager waits before it kills a stopping process.
 var gracePeriodPattern = regexp.MustCompile(`(?:TimeoutStopSec=|stop_grace_period: |terminationGracePeriodSeconds: )(\d+)`)
 

@@ -3,6 +3,7 @@ package e2e
 import (
 	"errors"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -103,6 +104,9 @@ func TestOperations(t *testing.T) {
 	if len(o.services) != 7 || o.commandsRun < 12 {
 		t.Errorf("found %d services and %d other commands, want 7 and at least 12; have the pages changed?", len(o.services), o.commandsRun)
 	}
+	for _, p := range slices.AppendSeq(slices.Collect(maps.Values(o.services)), maps.Values(o.exporters)) {
+		o.expectNoSlipWarning(p.ID, testfile.Read(t, filepath.Join(p.Dir, p.ID+".log")))
+	}
 	for _, p := range o.services {
 		if !p.IsRunning() || p.ID == practiceSite.machine { // The node was removed, or is not part of the cluster.
 			continue
@@ -170,6 +174,18 @@ func (o *operator) runLine(line string) {
 		if strings.Contains(out, "cannot confirm that router") {
 			o.t.Errorf("the command %s did not reach all routers: %s", line, out)
 		}
+		o.expectNoSlipWarning(line, out)
+	}
+}
+
+// slipWarning matches the warnings about a value that was probably not meant, a kept file and an old backup.
+var slipWarning = regexp.MustCompile(`Warning: .*(is empty|means minutes|octal notation|kept-|hours ago).*`)
+
+// expectNoSlipWarning checks that no guard against slips has objected to a correct procedure.
+func (o *operator) expectNoSlipWarning(source, output string) {
+	o.t.Helper()
+	if warning := slipWarning.FindString(output); warning != "" {
+		o.t.Errorf("%s printed %q, want no such warning", source, warning)
 	}
 }
 
@@ -240,9 +256,11 @@ func (o *operator) runBackupService() {
 			args := strings.Fields(strings.Replace(value, "/usr/local/bin/stockade", proctest.CurrentBinary(o.t), 1))
 			cmd := exec.Command(args[0], args[1:]...)
 			cmd.Env = env
-			if out, err := cmd.CombinedOutput(); err != nil {
+			out, err := cmd.CombinedOutput()
+			if err != nil {
 				o.t.Fatalf("the backup service's command %s failed: %v: %s", value, err, out)
 			}
+			o.expectNoSlipWarning(value, string(out))
 		}
 	}
 }
