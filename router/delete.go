@@ -139,12 +139,16 @@ func (s *Stock) CheckDeletable() error {
 			return &Rejection{Code: allocator.CodeSKUOnSale, SKU: b.SKU}
 		}
 	}
-	held, sums := s.Reserved(), s.TotalLevels()
-	if s.HasShipments() || sums.Backordered > 0 {
-		held += allocator.Quantity(sums.Committed) // These units have yet to be shipped.
+	held := s.Reserved()
+	if s.ProtectsSoldUnits() {
+		held += allocator.Quantity(s.TotalLevels().Committed)
 	}
 	if held > 0 {
 		return &Rejection{Code: allocator.CodeTooFewAvailableToRemove, SKU: s.Anchor.SKU, Requested: held}
 	}
 	return nil
 }
+
+// ProtectsSoldUnits reports whether the SKU's committed units are known to await shipment, and so prevent its deletion. A
+// shop that reports no shipments has committed units that left long ago.
+func (s *Stock) ProtectsSoldUnits() bool { return s.HasShipments() || s.TotalLevels().Backordered > 0 }

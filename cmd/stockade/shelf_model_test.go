@@ -69,6 +69,8 @@ type paperRow struct {
 	product *shelfProduct
 	units   int64 // The units of a loss are negative.
 	at      time.Time
+	// followsCountOfDay means that the product was counted earlier on the day of the movement.
+	followsCountOfDay bool
 }
 
 // shelfShop is a shop with its warehouse.
@@ -157,7 +159,8 @@ func (s *shelfShop) write(kind paperKind, rows ...paperRow) *paper {
 // move changes the units on a shelf, and returns the row that describes the change.
 func (s *shelfShop) move(product *shelfProduct, units int64) paperRow {
 	product.units += units
-	return paperRow{product, units, s.now}
+	followsCountOfDay := startOfPaperDay(product.countedAt).Equal(startOfPaperDay(s.now))
+	return paperRow{product, units, s.now, followsCountOfDay}
 }
 
 func (s *shelfShop) receiveDelivery() {
@@ -198,7 +201,7 @@ func (s *shelfShop) makeMistake() {
 	units := []int64{-9, -2, 3, 7}[s.rnd.IntN(4)]
 	var rows []paperRow
 	for _, product := range s.someProducts() {
-		rows = append(rows, paperRow{product, units, s.now})
+		rows = append(rows, paperRow{product: product, units: units, at: s.now})
 	}
 	s.write(movementPaper, rows...).isMistake = true
 }
@@ -211,7 +214,7 @@ func (s *shelfShop) ship() {
 	for _, order := range slices.Clone(s.unshipped) {
 		if s.rnd.IntN(4) > 0 {
 			s.fetchMissingUnits(order.product)
-			order.shipment = s.write(shipmentPaper, paperRow{order.product, order.units, s.now})
+			order.shipment = s.write(shipmentPaper, paperRow{product: order.product, units: order.units, at: s.now})
 			order.shipment.orderID = order.id
 			s.sendOff(order)
 		}
@@ -305,7 +308,7 @@ func (s *shelfShop) count(products []*shelfProduct) {
 	p := s.write(countPaper)
 	timesDiffer := s.rnd.IntN(3) == 0
 	for _, product := range products {
-		p.rows = append(p.rows, paperRow{product, product.units, s.now})
+		p.rows = append(p.rows, paperRow{product: product, units: product.units, at: s.now})
 		product.countedAt = s.now
 		product.needsCount = false
 		if timesDiffer {
@@ -323,9 +326,19 @@ func (s *shelfShop) count(products []*shelfProduct) {
 	}
 }
 
+// paperZoneName is the name of the shops' zone, which is one hour ahead of UTC.
+const paperZoneName = "Etc/GMT-1"
+
+var paperZone = time.FixedZone("", 3600)
+
+func startOfPaperDay(at time.Time) time.Time {
+	year, month, day := at.In(paperZone).Date()
+	return time.Date(year, month, day, 0, 0, 0, 0, paperZone)
+}
+
 // formatPaperTime writes a time in the shops' zone. A time without a fraction means the end of its second.
 func formatPaperTime(at time.Time) string {
-	at = at.In(time.FixedZone("", 3600))
+	at = at.In(paperZone)
 	if at.UnixMilli()%1000 == 999 {
 		return at.Format(time.RFC3339)
 	}

@@ -38,6 +38,7 @@ type paperEntry struct {
 	tool shelfTool
 
 	isUndated      bool // The entry has no time, which means now.
+	hasOnlyDates   bool // The rows of an import have dates without times. Their times are the starts of those days.
 	usesTimeColumn bool // An import has all times in a column, instead of a default in a parameter.
 	// These are the parameters shipped and recount_shipped of a count.
 	shipped, recountShipped string
@@ -131,6 +132,8 @@ func (s *shelfSimulation) enterPaper(p *paper) {
 	isImportedCount := p.kind == countPaper && e.tool.method == byImport
 	switch {
 	case p.isMistake, e.isUndated:
+	case p.kind == movementPaper && e.tool.method == byImport && s.rnd.IntN(2) == 0:
+		s.importWithDates(e)
 	case isImportedCount && s.rnd.IntN(4) == 0:
 		s.importWrongCountAndUndo(e)
 	case isImportedCount && s.rnd.IntN(3) > 0, s.rnd.IntN(8) == 0:
@@ -202,6 +205,28 @@ func (s *shelfSimulation) withErrors(correct *paperEntry) *paperEntry {
 		}
 	}
 	return e
+}
+
+// importWithDates imports a delivery note that has only dates. The import must reject a row that has the day of its SKU's
+// last count, and the entry that follows adds that row with its time.
+func (s *shelfSimulation) importWithDates(correct *paperEntry) {
+	e := correct.clone()
+	e.hasOnlyDates = true
+	e.usesTimeColumn = true
+	e.invalidRows = map[string]bool{}
+	for i, row := range e.rows {
+		day := startOfPaperDay(row.at)
+		lastCount := time.UnixMilli(s.cluster.levels[row.product.sku]["last_counted_at"])
+		isDayOfLastCount := startOfPaperDay(lastCount).Equal(day)
+		if row.followsCountOfDay && !isDayOfLastCount {
+			return // As the manual says, a count of that day that is entered later would hide the delivery.
+		}
+		e.rows[i].at = day
+		e.invalidRows[row.product.sku] = isDayOfLastCount
+	}
+	s.compareWithTwins(e, "entry with dates",
+		func() toolResult { return s.enterByImport(e) },
+		func() toolResult { return s.enterBySingleRoute(e, twinOf, false) })
 }
 
 // oppositeEntry returns the movement that corrects a mistake. The correction has the time of the mistake.

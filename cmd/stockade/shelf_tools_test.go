@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"stockade/cmd/stockade/cli"
 	"stockade/router/api"
@@ -220,6 +221,8 @@ func newOrderRequest(verb, id, sku string, units int64) toolRequest {
 func (s *shelfSimulation) enterRow(e *paperEntry, row paperRow, sku string, usesCLI bool) (code string) {
 	var r toolRequest
 	switch {
+	case e.hasOnlyDates && e.invalidRows[row.product.sku]: // The single routes accept no date, so they lack this rule.
+		return "invalid-request"
 	case e.kind == countPaper:
 		return s.enterCountRow(e, row, sku, usesCLI)
 	case e.kind == shipmentPaper:
@@ -363,6 +366,10 @@ func (s *shelfSimulation) enterByImport(e *paperEntry) toolResult {
 		at := formatPaperTime(row.at)
 		if e.isUndated || at == parameters[timeField] {
 			at = ""
+		}
+		if e.hasOnlyDates {
+			at = row.at.Format(time.DateOnly)
+			parameters["time_zone"] = paperZoneName
 		}
 		needsTimeColumn = needsTimeColumn || at != ""
 		withoutTimes += fmt.Sprintf("%s,%d\n", row.product.sku, row.units)

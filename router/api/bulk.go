@@ -137,6 +137,8 @@ type BulkResult struct {
 	// RecentCounts warns that a Delta or a SoldBefore without HappenedAt affects SKUs that were counted in the last 24
 	// hours. It is nil in a retry.
 	RecentCounts *RecentCounts `json:"recent_counts,omitzero"`
+	// LastCount is the latest count of the SKUs that a Delta or a SoldBefore affects. It is nil in a retry.
+	LastCount *LastCount `json:"last_count,omitzero"`
 	// IncludedInCount is the number of SKUs whose stock on hand does not change, because they were counted at or after
 	// HappenedAt. It is 0 in a retry.
 	IncludedInCount int `json:"included_in_count,omitzero"`
@@ -146,6 +148,9 @@ type BulkResult struct {
 	// WaitlistEntries is the number of waitlist entries that the SKUs of a restock had before it. They are served first.
 	// It is 0 in a retry.
 	WaitlistEntries int64 `json:"waitlist_entries,omitzero"`
+	// UnshippedUnits is the number of sold units that Delete discards, although they are not marked as shipped. It is 0 in
+	// a retry.
+	UnshippedUnits int64 `json:"unshipped_units,omitzero"`
 	// Warning says that the change or the undo does nothing, or more than you probably meant. For example, it selects no
 	// SKU, or admits waiting buyers as in [OpeningCheck]. The text is for people, and can change.
 	Warning string `json:"warning,omitempty"`

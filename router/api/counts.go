@@ -11,6 +11,14 @@ type RecentCounts struct {
 	CountedAt Time `json:"counted_at"`
 }
 
+// LastCount is the latest inventory count of the SKUs of a stock movement, whatever its age. It omits counts without a time.
+type LastCount struct {
+	// SKU is the SKU that was counted last.
+	SKU string `json:"sku"`
+	// CountedAt is the time of that count.
+	CountedAt Time `json:"counted_at"`
+}
+
 // CountDifference explains why an inventory count leaves another quantity on hand than was counted.
 type CountDifference struct {
 	// SKU is the name of the SKU.

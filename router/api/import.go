@@ -76,6 +76,8 @@ type ImportResult struct {
 	// RecentCountAt is the time of the SKU's last count. It is set only if the row is a restock without a time, and if
 	// that count was in the last 24 hours.
 	RecentCountAt Time `json:"recent_count_at,omitzero"`
+	// LastCountedAt is like RecentCountAt, for a count of any age.
+	LastCountedAt Time `json:"last_counted_at,omitzero"`
 	// Divergence is [OpeningCheck.Divergence] for the row's limit group. Only the first changed row of a group has it.
 	Divergence string `json:"divergence,omitempty"`
 	// WaitlistEntries is the length of the SKU's waitlist, if the row adds units. These entries are served first.
@@ -211,6 +213,8 @@ type ImportSummary struct {
 	CountDifferences *CountDifferences `json:"count_differences,omitempty"`
 	// RecentCounts describes the rows that have the warning [ImportWarningRecentCount]. It is nil if there are none.
 	RecentCounts *RecentCounts `json:"recent_counts,omitempty"`
+	// LastCount is the latest count of the SKUs whose restock has no time. It is nil if there is none.
+	LastCount *LastCount `json:"last_count,omitzero"`
 	// Reasons describes why rows were rejected or skipped, most frequent reason first.
 	Reasons []ImportReason `json:"reasons"`
 	// Warnings lists what you should check in the file, although it did not cause rows to be rejected.

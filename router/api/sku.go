@@ -330,6 +330,8 @@ type SKUSummary struct {
 	// LowStock reports whether the available and reserved units together are at or below [Policy.LowAt]. It is set
 	// only in lists, and follows the SKU's stock events, so it can be up to a minute late.
 	LowStock bool `json:"low_stock,omitzero"`
+	// Bundle reports whether the SKU is a bundle, which has no stock of its own. It is set only in lists.
+	Bundle bool `json:"bundle,omitzero"`
 	// SafetyStock is the number of units that are withheld from sale.
 	SafetyStock int64 `json:"safety_stock"`
 	// Booked is the book inventory: all units received minus all units shipped, without corrections from

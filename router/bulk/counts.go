@@ -19,6 +19,7 @@ func CheckCounts(ctx context.Context, r *router.Router, action Action, skus []st
 			return
 		}
 		counts, now := stock.Anchor.Counts, api.TimeOf(stock.AsOf)
+		result.LastCount = LaterCount(result.LastCount, string(stock.Anchor.SKU), api.Time(counts.TimedAt))
 		if router.IsIncludedInCount(action.HappenedAt, counts) {
 			result.IncludedInCount++
 		} else if action.Delta > 0 {
@@ -44,4 +45,12 @@ func WithRecentCount(report *api.RecentCounts, sku string, countedAt api.Time) *
 		report.CountedAt = countedAt
 	}
 	return report
+}
+
+// LaterCount returns the later of two counts. last may be nil, and countedAt may be zero.
+func LaterCount(last *api.LastCount, sku string, countedAt api.Time) *api.LastCount {
+	if countedAt == 0 || last != nil && last.CountedAt >= countedAt {
+		return last
+	}
+	return &api.LastCount{SKU: sku, CountedAt: countedAt}
 }

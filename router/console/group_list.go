@@ -31,6 +31,7 @@ func ListGroup(ctx context.Context, r *router.Router, name string, selection rou
 	for i := range members {
 		summary := router.SummaryDocument(&members[i])
 		summary.LowStock = members[i].LowStock
+		summary.Bundle = members[i].Policy.IsBundle
 		summary.Available = new(available[members[i].SKU])
 		list.Data = append(list.Data, summary)
 	}

@@ -121,6 +121,12 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	if change.StoredAction() == nil {
 		countsErr = bulk.CheckCounts(c.ctx, c.Router, detail.Action, skus, &progress.Result)
 	}
+	if body.Delete && change.StoredAction() == nil {
+		err := bulk.CheckUnshippedUnits(c.ctx, c.Router, skus, c.boolParam("dry_run"), progress)
+		if err != nil && c.boolParam("dry_run") {
+			progress.AddUnchecked("whether these SKUs have sold units that have not shipped", bulk.UnreadSKUs)
+		}
+	}
 	if c.boolParam("dry_run") {
 		progress.Begin(skus)
 		c.addOpeningWarnings(progress, detail.Action, skus)

@@ -37,6 +37,7 @@ func listSKUs(c *call) error {
 	for i := range rows {
 		page.Data[i] = router.SummaryDocument(&rows[i])
 		page.Data[i].LowStock = rows[i].LowStock
+		page.Data[i].Bundle = rows[i].Policy.IsBundle
 	}
 	if strings.Contains(c.query.Get("with"), "available") { // This needs a read of all shards, so it is optional.
 		available, err := c.Router.AvailableUnits(c.ctx, router.SKUNames(rows))

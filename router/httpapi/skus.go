@@ -98,6 +98,7 @@ func restockSKU(c *call, body *api.RestockRequest) error {
 	if err == nil && result.Replayed {
 		err = c.rejectIfRestockWasUndone()
 	}
+	result.Warning = countWarning(previous, body.HappenedAt, &result)
 	return c.finishStockChange(previous, stockEffect{restocked: body.Quantity}, result, err)
 }
 
@@ -128,6 +129,7 @@ func adjustStock(c *call, body *api.AdjustRequest) error {
 	c.record.auditDetail = body
 	previous := c.readSKUForAudit()
 	result, err := c.Router.Adjust(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
+	result.Warning = countWarning(previous, body.HappenedAt, &result)
 	return c.finishStockChange(previous, stockEffect{adjusted: body.Delta}, result, err)
 }
 
@@ -165,6 +167,9 @@ func shipSoldUnitsOfSKU(c *call, body *api.ShipSKURequest) error {
 	hadShipped := isPredicted && units == 0 && previous != nil && previous.ShipmentsReported && body.SoldBefore.Time().Before(began)
 	c.markIfRetry(err == nil && hadShipped)
 	result.Warning = cmp.Or(bundleWarning(previous, warnings.SoldUnits), warnings.CutoffInFuture(body.SoldBefore, api.TimeOf(began)))
+	if units > 0 {
+		result.Warning = warnings.Join(result.Warning, countWarning(previous, body.HappenedAt, &result))
+	}
 	return c.finishStockChange(previous, stockEffect{shipped: units}, result, err)
 }
 

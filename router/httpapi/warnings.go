@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"time"
 
 	"stockade/allocator"
 	"stockade/router"
@@ -30,6 +31,15 @@ func bundleWarning(anchor *allocator.BucketReport, subject warnings.Subject) str
 	}
 	components, _ := router.ComponentsAndMetadata(anchor)
 	return warnings.NoEffectOnBundle(string(anchor.SKU), components, subject)
+}
+
+// countWarning returns the warning for a stock movement that the SKU's last count already includes. previous is the SKU
+// before the request, or nil. A replay has its first attempt's time, which may have preceded that count.
+func countWarning(previous *allocator.BucketReport, happenedAt api.Time, result *router.SKUChangeResult) string {
+	if previous == nil || result.Replayed {
+		return ""
+	}
+	return warnings.IncludedInCount(happenedAt, api.Time(previous.Counts.TimedAt), time.UTC)
 }
 
 // removedRulesWarning returns the warning for a successful PUT. previous is the SKU before the request, or nil. If-Match

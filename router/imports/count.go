@@ -188,6 +188,7 @@ func (im *Import) summarizeCounts(s *api.ImportSummary, resultOf ResultFunc) {
 		if result.CountDifference != nil {
 			differences = append(differences, *result.CountDifference)
 		}
+		s.LastCount = bulk.LaterCount(s.LastCount, result.SKU, result.LastCountedAt)
 		if result.RecentCountAt != 0 {
 			s.RecentCounts = bulk.WithRecentCount(s.RecentCounts, result.SKU, result.RecentCountAt)
 		}

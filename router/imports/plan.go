@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"time"
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
@@ -45,8 +46,9 @@ type Import struct {
 
 	// The book inventory that NoMovementsSinceCount supplied for each count. It is part of the plan hash.
 	assumedBookInventories []int64
-	plannedAt              api.Time // The log time at which Prepare planned the steps. It is 0 without a Router.
-	steps                  []step   // One step for each row.
+	plannedAt              api.Time       // The log time at which Prepare planned the steps. It is 0 without a Router.
+	timeZone               *time.Location // The zone of the times in warnings.
+	steps                  []step         // One step for each row.
 	undo                   undoRecord
 }
 
@@ -65,6 +67,8 @@ func New(parameter func(name string) string) (im *Import, conflicts []api.FieldE
 		RestockReference:       cmp.Or(strings.TrimSpace(parameter("delivery")), parameter("delivery")),
 		CreatePaused:           parameter("paused") == "1" || parameter("paused") == "true",
 	}
+	zone, _ := time.LoadLocation(parameter("time_zone")) // An empty name is UTC.
+	im.timeZone = cmp.Or(zone, time.UTC)
 	_ = im.DefaultSaleStart.UnmarshalText([]byte(parameter("opens_at"))) // This fails only if the parameter is missing.
 	if im.DefaultHappenedAt != 0 && im.RestockReference == "" {
 		conflicts = append(conflicts, api.FieldError{Parameter: "happened_at", Detail: "can be used only for a delivery. For an inventory count, give the time of the count instead"})

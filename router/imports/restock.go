@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 	"stockade/router/stockfile"
+	"stockade/router/warnings"
 )
 
 // These are the warnings for the time of a restock.
@@ -19,12 +21,6 @@ var (
 		Detail: "A count from the last 24 hours may already include these units. If the delivery arrived before that count, " +
 			"give the time of the delivery, or its units are added a second time. If the import has already run, undo it first.",
 		Hint: api.NewHint("happened_at", "TIME"),
-	}
-	includedInCountWarning = &api.ImportWarning{
-		Code: api.ImportWarningIncludedInCount,
-		Detail: "The stock on hand does not change, because a count after the delivery has already included these units. " +
-			"If the delivery arrived after that count, correct its time. If the import has already run, undo it first, " +
-			"and then use a new reference.",
 	}
 	untimedCountWarning = &api.ImportWarning{
 		Code: api.ImportWarningUntimedCount,
@@ -74,11 +70,13 @@ func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) 
 func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 	var lines []allocator.Line
 	var steps []*step
+	var rows []*stockfile.Row
 	for i := range im.steps {
 		if s := &im.steps[i]; s.err == nil && s.restock != nil {
 			sku := allocator.SKU(im.File.Rows[i].SKU)
 			lines = append(lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(s.restock.Quantity)})
 			steps = append(steps, s)
+			rows = append(rows, im.File.Rows[i])
 		}
 	}
 	if lines == nil {
@@ -98,17 +96,31 @@ func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s was already restocked under the reference %q with a quantity other than %d. "+
 				"If this is another delivery, use a new reference. To correct the earlier one, undo its import and import this file again", lines[i].SKU, im.RestockReference, lines[i].Quantity)}
 		case s.Outcome != api.ImportCreated:
-			s.planStockAfterRestock()
+			s.err = checkArrivalDay(rows[i], s.current)
+			s.planStockAfterRestock(im.timeZone)
 		}
 	}
 	return err
 }
 
-// planStockAfterRestock sets the planned result of a step that restocks an existing SKU.
-func (s *step) planStockAfterRestock() {
+// checkArrivalDay returns an error if a row has only a date, and the SKU's last count was on that day. Nothing then says
+// whether the count includes the delivery.
+func checkArrivalDay(row *stockfile.Row, current *currentSKU) error {
+	countedAt, zone := api.Time(current.counts.TimedAt), row.ArrivalDay.Location()
+	if row.ArrivalDay.IsZero() || countedAt.Time().In(zone).Format(time.DateOnly) != row.ArrivalDay.Format(time.DateOnly) {
+		return nil
+	}
+	problem := api.FieldAtf("/happened_at", "has only a date, but the SKU was counted on that day, at %s: "+
+		"add the time of day, so that Stockade knows whether the count includes the delivery", warnings.FormatTime(countedAt, zone))
+	return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{problem})}
+}
+
+// planStockAfterRestock sets the planned result of a step that restocks an existing SKU. Its warning has times in zone.
+func (s *step) planStockAfterRestock(zone *time.Location) {
 	s.Outcome = api.ImportChanged
 	if router.IsIncludedInCount(s.restock.HappenedAt, s.current.counts) {
-		s.Warning = includedInCountWarning
+		detail := warnings.IncludedInCount(s.restock.HappenedAt, api.Time(s.current.counts.TimedAt), zone)
+		s.Warning = &api.ImportWarning{Code: api.ImportWarningIncludedInCount, Detail: detail}
 		return
 	}
 	onHand := s.current.levels.Booked + int64(s.current.counts.Correction) // Unlike Before, this level can be negative.
@@ -118,5 +130,6 @@ func (s *step) planStockAfterRestock() {
 	}
 	if s.restock.HappenedAt == 0 {
 		s.RecentCountAt = router.RecentCountTime(s.current.counts, s.current.asOf)
+		s.LastCountedAt = api.Time(s.current.counts.TimedAt)
 	}
 }

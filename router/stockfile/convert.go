@@ -142,7 +142,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 				problem = nil
 			}
 		case c.Field == "happened_at":
-			r.HappenedAt, problem = toMovementTime(value.(string), cell)
+			problem = t.setArrival(r, value.(string), cell)
 		case c.Field == "exported_at":
 			// A time that a spreadsheet has reformatted is ignored, because the booked column can replace it.
 			_ = r.ExportedAt.UnmarshalText([]byte(cell))

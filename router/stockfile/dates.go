@@ -1,6 +1,7 @@
 package stockfile
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -62,8 +63,8 @@ func canonicalizeDate(cell, order string) string {
 	return ""
 }
 
-// parseTime returns a cell as an RFC 3339 time, or describes why the cell is invalid or ambiguous. Only the field
-// expected_at accepts a date without a time of day.
+// parseTime returns a cell as an RFC 3339 time, or describes why the cell is invalid or ambiguous. Two fields accept
+// a date without a time of day: expected_at takes it as midnight, and happened_at returns it in the layout time.DateOnly.
 func (t *table) parseTime(cell, field string) (value string, problem *cellProblem) {
 	if serialDate.MatchString(cell) {
 		days, _ := strconv.ParseFloat(strings.Replace(cell, ",", ".", 1), 64)
@@ -82,7 +83,11 @@ func (t *table) parseTime(cell, field string) (value string, problem *cellProble
 		timeOfDay = "0:00"
 	}
 	if date != "" && timeOfDay == "" {
-		if field == "counted_at" || field == "happened_at" { // Midnight could put a count and a restock in the wrong order.
+		if field == "happened_at" {
+			day, _ := time.Parse(canonicalDateLayout, date) // The date has this layout.
+			return day.Format(time.DateOnly), t.requireTimeZone()
+		}
+		if field == "counted_at" { // Midnight could put a count and a restock in the wrong order.
 			return "", &cellProblem{text: "a date without a time: add the time of day"}
 		}
 		return "", &cellProblem{text: "a date without a time: add a time, such as 00:00"}
@@ -116,18 +121,44 @@ func toMovementTime(value, cell string) (at api.Time, problem *cellProblem) {
 	return at, problem
 }
 
-// applyTimeZone interprets a wall-clock time in the zone of the time_zone parameter, and returns it in RFC 3339 format.
-// It reports a problem if no zone is set, or if the time does not occur exactly once in that zone.
-func (t *table) applyTimeZone(wall time.Time) (value string, problem *cellProblem) {
+// setArrival sets the time of a row's restock, given its cell and the result of parseTime. A date stands for the start
+// of its day. A count of that day that is entered later then includes the restock, which may hide units but never adds
+// them twice.
+func (t *table) setArrival(r *Row, value, cell string) (problem *cellProblem) {
+	day, err := time.ParseInLocation(time.DateOnly, value, cmp.Or(t.timeZone, time.UTC))
+	if err != nil {
+		r.HappenedAt, problem = toMovementTime(value, cell)
+		return problem
+	}
+	if day.Format(time.DateOnly) != value { // Daylight saving time skips this midnight.
+		day = day.Add(time.Hour)
+	}
+	r.ArrivalDay = day
+	start := api.TimeOf(day).String()
+	r.HappenedAt, problem = toMovementTime(start, start)
+	return problem
+}
+
+// requireTimeZone loads the zone of the time_zone parameter. It reports a problem if no zone is set.
+func (t *table) requireTimeZone() *cellProblem {
 	if t.timeZone == nil {
 		name := t.resolveAndRecordParameter("time_zone", "", "the file has times without a time zone")
 		t.timeZone, _ = time.LoadLocation(name) // The caller has validated the parameter.
 	}
 	if t.ExplicitParameters["time_zone"] == "" || t.timeZone == nil {
-		return "", &cellProblem{
+		return &cellProblem{
 			text: "which needs a time zone such as Europe/Berlin: choose the file's time zone",
 			hint: api.NewHint("time_zone", "ZONE"),
 		}
+	}
+	return nil
+}
+
+// applyTimeZone interprets a wall-clock time in the zone of the time_zone parameter, and returns it in RFC 3339 format.
+// It reports a problem if no zone is set, or if the time does not occur exactly once in that zone.
+func (t *table) applyTimeZone(wall time.Time) (value string, problem *cellProblem) {
+	if problem := t.requireTimeZone(); problem != nil {
+		return "", problem
 	}
 	year, month, day := wall.Date()
 	local := time.Date(year, month, day, wall.Hour(), wall.Minute(), wall.Second(), wall.Nanosecond(), t.timeZone)

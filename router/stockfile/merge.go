@@ -229,6 +229,7 @@ func (r *Row) mergeRestockTime(other *Row) {
 	case !other.mayHaveUnits():
 	case !r.mayHaveUnits():
 		r.HappenedAt = other.HappenedAt
+		r.ArrivalDay = other.ArrivalDay
 	case r.HappenedAt != other.HappenedAt:
 		r.addSKUProblem(&cellProblem{text: "whose rows arrived at different times: use one restock reference for each time"})
 	}

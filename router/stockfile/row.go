@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"stockade/router/api"
 )
@@ -20,6 +21,9 @@ type Row struct {
 	Booked                *int64   // The book inventory at the time of the export (see api.SKU).
 	CountedAt             api.Time // The time of the count, or zero if the row has none.
 	HappenedAt            api.Time // The time at which the units of a restock arrived, or zero if the row has none.
+
+	// ArrivalDay is HappenedAt in the file's time zone if the row has only a date. Otherwise, it is zero.
+	ArrivalDay time.Time
 
 	// CountedFromOnHandColumn reports that Counted comes from the on_hand column. In an export without
 	// exported_on_hand, that column still has the old value in rows that were not edited.
@@ -146,7 +150,9 @@ func (r *Row) AppendJSON(b []byte, withCounts bool) []byte {
 	}
 	if !withCounts {
 		b = appendMember(b, "on_hand", r.InitialOrRestockUnits)
-		if r.HappenedAt != 0 {
+		if !r.ArrivalDay.IsZero() { // The request must have the file's time zone.
+			b = appendMember(b, "happened_at", r.ArrivalDay.Format(time.DateOnly))
+		} else if r.HappenedAt != 0 {
 			b = appendMember(b, "happened_at", r.HappenedAt)
 		}
 		return append(b, "}\n"...)
@@ -175,7 +181,7 @@ func (r *Row) AppendJSON(b []byte, withCounts bool) []byte {
 
 // appendMember appends a comma and a member of a JSON object.
 func appendMember(b []byte, name string, value any) []byte {
-	encoded, _ := json.Marshal(value) // The value is a number, a boolean, a time or nil.
+	encoded, _ := json.Marshal(value) // The value is a number, a boolean, a text, a time or nil.
 	return fmt.Appendf(b, ",%q:%s", name, encoded)
 }
 

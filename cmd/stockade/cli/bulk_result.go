@@ -23,7 +23,7 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	default:
 		fmt.Fprintf(w, "%d of %s changed, %d already up to date, %d rejected\n", r.Changed, wording.Count(r.Total, "SKU"), r.Same, r.Refused)
 	}
-	ShowEffectOfCounts(w, r)
+	ShowEffectOfCounts(w, r, req.HappenedAt)
 	ShowWaitlistEntries(w, r)
 	ShowShortfall(w, r, "This change left")
 	ShowBulkProblems(w, r)
@@ -93,8 +93,12 @@ func ShowBulkProblems(w io.Writer, r *api.BulkResult) {
 }
 
 // ShowEffectOfCounts prints how the inventory counts of the SKUs affect a bulk change of their stock.
-func ShowEffectOfCounts(w io.Writer, r *api.BulkResult) {
-	if r.IncludedInCount > 0 {
+func ShowEffectOfCounts(w io.Writer, r *api.BulkResult, happenedAt api.Time) {
+	text := DescribeLastCount(r.LastCount, happenedAt)
+	if text != "" && r.RecentCounts == nil { // A recent count has a warning instead.
+		fmt.Fprintln(w, text)
+	}
+	if r.IncludedInCount > 1 || r.IncludedInCount == 1 && text == "" {
 		fmt.Fprintf(w, "The stock on hand of %s does not change, because a count after --happened-at already includes these units.\n",
 			wording.Count(r.IncludedInCount, "SKU"))
 	}

@@ -102,11 +102,11 @@ func termFrequencies(e entry, text []string, averageLength float64, cache termCa
 	return frequencies
 }
 
-// pageWeight ranks the pages that explain today's product above those for one alert, its details, its history or its tests.
+// pageWeight ranks the pages that explain today's product above those for one alert, its details or its history.
 func pageWeight(name string) float64 {
 	folder, _, _ := strings.Cut(path.Dir(name), "/")
 	switch {
-	case name == "CHANGELOG.md", name == "README.md", folder == "upgrades", folder == "bench", folder == "tests":
+	case name == "CHANGELOG.md", name == "README.md", folder == "upgrades":
 		return 0.5
 	case folder == "router", folder == "examples":
 		return 0.7

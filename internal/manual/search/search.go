@@ -35,10 +35,16 @@ type Result struct {
 	Matches []string `json:"matches"`
 }
 
+// isForContributors reports whether a page is about Stockade's own code, tests or benchmarks. The manual has such a page
+// only because other pages link to it.
+func isForContributors(name string) bool {
+	return strings.HasPrefix(name, "tests/") || strings.HasPrefix(name, "bench/") || name == "router/OVERLOAD.md"
+}
+
 var manualIndex = sync.OnceValue(func() *index {
 	pages := make(map[string][]byte)
 	for _, name := range manual.Names() {
-		if path.Ext(name) == ".md" {
+		if path.Ext(name) == ".md" && !isForContributors(name) {
 			pages[name], _ = manual.ReadFile(name) // Reading a listed file cannot fail.
 		}
 	}

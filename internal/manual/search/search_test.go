@@ -180,3 +180,13 @@ func TestNoHeadingFindsOnlyALabel(t *testing.T) {
 		}
 	}
 }
+
+func TestPagesForContributorsAreNotSearched(t *testing.T) {
+	for _, query := range []string{"Spin model", "mutants", "benchmark results", "transfer between locations"} {
+		for _, result := range Find(query) {
+			if strings.HasPrefix(result.Page, "tests/") || strings.HasPrefix(result.Page, "bench/") {
+				t.Errorf("the search for %q found %s, want only pages for users", query, result.Page)
+			}
+		}
+	}
+}

@@ -333,6 +333,13 @@ export interface BulkResult {
    * them when they are reachable again. Present only in the response to such a change.
    */
   pending_shards?: number[]
+  /** The latest count of the SKUs that a `delta` or a `sold_before` affects. Absent in a retry. */
+  last_count?: LastCount
+  /**
+   * The number of sold units that `delete` discards, although they are not marked as shipped. Absent if there are none,
+   * and in a retry.
+   */
+  unshipped_units?: number
 }
 
 /** A buyer's usage of a SKU's per-buyer limit. */
@@ -704,6 +711,14 @@ export interface ImportReading {
   parts?: ImportPart[]
   /** All columns of the file, in order. */
   columns?: ImportColumn[]
+}
+
+/** The latest inventory count of the SKUs of a stock movement, whatever its age. It omits counts without a time. */
+export interface LastCount {
+  /** The SKU that was counted last. */
+  sku: string
+  /** The time of that count. */
+  counted_at: string
 }
 
 /**
@@ -1412,6 +1427,8 @@ export interface SKUSummary {
   updated_at: string
   /** `false` for an untracked SKU, which never sells out. Absent for all other SKUs. */
   tracked?: boolean
+  /** `true` for a bundle, which has no stock of its own. Present only in lists. */
+  bundle?: boolean
 }
 
 /**

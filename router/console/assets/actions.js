@@ -4,8 +4,10 @@
 // say the same, and one is the SKU if there is only that. If the target has a function onDone, it is called when a change has ended.
 // A target of several SKUs has their summaries, if the page has loaded them all. A limit group also has its SKUs as members, and the
 // settings on which they agree as shared. Its dialogs list the SKUs (sku-choice.js).
-import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, text, units, when} from './ui.js';
+import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, skuLink, text, units, when} from './ui.js';
 import {buyerRequiredOption} from './buyer-required.js';
+import {askToDelete} from './delete-dialog.js';
+import {importDelivery} from './delivery.js';
 import {PAUSE_DURING_DRAW, drawChange, drawField, isDrawing} from './draw.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {usesFormat6} from './live.js';
@@ -67,7 +69,7 @@ export function tell(/** @type {object} */ r, /** @type {string | Function} */ d
   const said = [
     r.changed && sentence(what(r.changed), r.changed), r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} ${rejection}.`, ...reasons,
     retryUndo && `A temporary error stopped the undo for ${what(r.retryable)}.`,
-    r.changed && describeServedFirst(r), describeShortfall(r), describeUntimedCounts(r), r.pending_shards && pendingShards(r.pending_shards), warning || (!r.total && 'No SKUs selected.'),
+    r.changed && (r.note ?? describeServedFirst(r)), describeShortfall(r), describeUntimedCounts(r), r.pending_shards && pendingShards(r.pending_shards), warning || (!r.total && 'No SKUs selected.'),
   ];
   const message = said.filter(Boolean).join(' ');
   const undoChange = r.id && r.changed ? () => undo(r.id, said[0]) : null;
@@ -115,7 +117,7 @@ async function change(/** @type {{select: object}} */ target, /** @type {object}
 const reportChange = (target, act, done) => ({
   onDone(result) {
     target.onDone?.();
-    tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused, wasWarned: isChecked(act)});
+    tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused, wasWarned: isChecked(act) || act.delete});
   },
   onInterrupted(progress) {
     say(act.paused ? withSalesWarning(LOST) : lostMessage(act), true, progress?.id ? () => undo(progress.id, 'The change was interrupted and may be partly applied.') : null);
@@ -151,7 +153,7 @@ function restock(whole) {
   // The question appears early if it can. The check before the change reports any error.
   const checkEarly = async () => {
     const selection = JSON.stringify(target.select);
-    const dryRun = await (target.select.skus?.length === 0 ? time.showCounts(undefined) : checkCounts().catch(() => {}));
+    const dryRun = await (target.select.skus?.length === 0 ? time.showCounts({}) : checkCounts().catch(() => {}));
     if (selection === JSON.stringify(target.select)) showWaitlist(describeServedFirst(dryRun ?? {}));
   };
   target.choice?.addEventListener('change', checkEarly);
@@ -163,7 +165,7 @@ function restock(whole) {
       allowShortfall,
       waitlist,
       time.element,
-      field('Reference (optional)', {name: 'reference', maxLength: 255}, 'For example, a purchase order number or the reason for an adjustment.'),
+      field('Reference (optional)', {name: 'reference', maxLength: 255}, 'For example, a delivery note number or the reason for a loss. If you add units under a known reference, the console asks first.'),
     ],
     async done({quantity, reference, shortfall}) { // the dialog has the key, so it stays until the end is known
       const n = Number(quantity);
@@ -183,8 +185,13 @@ function restock(whole) {
       const counts = await describeCountsSince(movement, target.select);
       let action = n < 0 ? `Removed ${units(-n)} from` : `Added ${units(n)} to`;
       if (counts) action = `Recorded a ${n < 0 ? 'loss' : 'restock'} of ${units(Math.abs(n))} for`;
+      const describe = (skus, changed) => `${action} ${changed > 1 ? 'each of ' : ''}${skus}. ${counts}`.trim();
+      // Once a bulk change has been sent, only its key makes a retry safe.
+      const isDelivery = n > 0 && reference.trim() && target.select.skus && sentSelection === undefined;
+      const imported = isDelivery && await importDelivery({skus: target.select.skus, quantity: n, reference: reference.trim(), ...movement});
+      if (imported) return reportChange(target, act, describe).onDone(imported);
       sentSelection = selection;
-      const {ended} = await change(target, act, (skus, changed) => `${action} ${changed > 1 ? 'each of ' : ''}${skus}. ${counts}`.trim(), key);
+      const {ended} = await change(target, act, describe, key);
       if (!await ended) throw new Error(LOST_RESTOCK);
     },
   });
@@ -310,17 +317,7 @@ const askForTime = ({key, verb, without}, target, current) => ask({
 
 const shipped = (target) => askWhatShipped(target, (act, done) => change(target, act, done));
 
-// remove deletes SKUs. Pausing them first is not offered for a filter whose results the pause would change.
-const remove = (target) => ask({
-  title: `Delete ${target.name}?`, send: `Delete ${target.name}`, danger: true,
-  text: 'This can’t be undone. A SKU is not deleted while it is on sale, has reserved or unshipped units, or is part of a bundle.',
-  fields: [el('label.option', {hidden: Boolean(target.one?.paused || target.select.filter?.includes('paused'))}, el('input', {name: 'pause', type: 'checkbox'}), ' Pause first, to delete SKUs that are on sale',
-    el('small.note', {}, 'A SKU that still can’t be deleted stays paused.'))],
-  async done({pause}) {
-    if (pause) await json('POST', 'v1/bulk', {body: {...target.select, paused: true}});
-    await change(target, {delete: true}, 'deleted');
-  },
-});
+const remove = (target) => askToDelete(target, () => change(target, {delete: true}, 'deleted'));
 
 // setPaused pauses or resumes SKUs. Only a limit group has a dialog, so the message also mentions a running draw.
 async function setPaused(target, paused) {
@@ -344,6 +341,9 @@ const DIALOGS = {Restock: restock, Limit: limit, Opens: timed('sale_starts_at', 
 const BUTTON_LABELS = {Restock: 'Restock', Limit: 'Set limit', Opens: 'Set start', Ends: 'Set end', Shipped: 'Mark as shipped', Delete: 'Delete'};
 const BUTTON_CLASSES = {Shipped: 'as-stock', Delete: 'as-staff.danger'};
 
+// A SKU has its components, and a row of a list has a mark instead.
+const isBundle = (sku) => Boolean(sku.components || sku.bundle);
+
 const SETTLE = 2000; // milliseconds for which buttons do nothing after the page has turned to another SKU by itself
 
 // buttons are Pause and Resume, and those of some dialogs. They act on the target that was shown last, which they name.
@@ -352,21 +352,27 @@ export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit'], 
   let [target, paused, waits] = [null, false, 0];
   const guarded = (act) => () => (performance.now() < waits ? say(`Nothing was changed because the page just switched to ${target.name}. Check the SKU and try again.`, true) : act());
   const pausing = (wanted) => {
-    const b = el('button.as-staff', {onclick: guarded(() => (target.members ? pauseGroup(target, wanted()) : attempt(b, () => setPaused(target, wanted()))))});
+    const b = el('button.as-staff', {onclick: (event) => event.detail > 1 || act()}); // The second click of a double click would undo the first.
+    const act = guarded(() => (target.members ? pauseGroup(target, wanted()) : attempt(b, () => setPaused(target, wanted()))));
     return b;
   };
   const [toggle, resume] = [pausing(() => !paused), pausing(() => false)];
   const opener = (name) => el(`button.${BUTTON_CLASSES[name] ?? 'as-staff'}`, {onclick: guarded(() => DIALOGS[name](target))}, BUTTON_LABELS[name]);
-  const openers = new Map(dialogs.map((name) => [name, opener(name)]));
-  const more = inMenu.length ? menu('More actions', ...inMenu.map((item) => (typeof item === 'string' ? opener(item) : item))) : null;
-  const element = el('p.actions.no-print', {}, toggle, resume, ...openers.values(), more);
+  const openers = new Map([...dialogs, ...inMenu].filter((item) => typeof item === 'string').map((name) => [name, opener(name)]));
+  const more = inMenu.length ? menu('More actions', ...inMenu.map((item) => openers.get(item) ?? item)) : null;
+  const components = el('a', {}, 'Show components');
+  const element = el('p.actions.no-print', {}, toggle, resume, ...dialogs.map((name) => openers.get(name)), more, components);
   return {element, more, update(now, turned = false) {
     if (turned) waits = performance.now() + SETTLE;
     const known = now.one ? [now.one] : now.members; // The buttons for a selection do not depend on its SKUs.
     target = now;
     paused = known?.every((sku) => sku.paused) ?? false;
     resume.hidden = Boolean(known) && (paused || !known.some((sku) => sku.paused));
-    openers.get('Restock')?.toggleAttribute('hidden', Boolean(known) && !known.some(isTracked));
+    const onlyBundles = Boolean((known ?? now.summaries)?.length && (known ?? now.summaries).every(isBundle));
+    openers.get('Restock')?.toggleAttribute('hidden', onlyBundles || (Boolean(known) && !known.some(isTracked)));
+    for (const name of ['Limit', 'Shipped']) openers.get(name)?.toggleAttribute('hidden', onlyBundles);
+    components.href = skuLink(now.one?.sku ?? '');
+    components.hidden = !onlyBundles || !now.one || components.hash === location.hash;
     text(toggle, `${paused ? 'Resume' : 'Pause'} ${now.name}`);
     text(resume, `Resume ${now.name}`);
   }};

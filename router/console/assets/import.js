@@ -13,7 +13,7 @@ import {needsFileSettings, withAdvice} from './wording.js';
 
 const BUSY_LIMIT_MS = 60_000; // for how long a file is sent again while the node has no memory for it
 const INTERRUPTED = 'The connection was lost during the import, so the import may be partly applied.';
-const ARRIVAL_TIME = {label: 'Happened at', hint: 'When the units arrived. Leave this empty if that was just now, or if the file has the times.', question: 'Did the units arrive'};
+const ARRIVAL_TIME = {label: 'Happened at', hint: 'When the units arrived. Leave this empty if that was just now, or if the file has a column “Happened at”.', question: 'Did the units arrive'};
 
 const isFirstCount = (reason) => reason.code === 'shipping-unknown';
 const lacksCountTime = (reason) => reason.hint?.options.some(({name}) => name === 'counted_at');
@@ -75,7 +75,7 @@ export function importer(/** @type {() => void} */ done) {
 
   // askAboutArrival returns the question for a restock of SKUs that were counted recently.
   const askAboutArrival = (s) => {
-    if (s && !arrivalAnswer().happened_at) arrival.showCounts(s.recent_counts);
+    if (s && !arrivalAnswer().happened_at) arrival.showCounts(s);
     const answer = arrivalAnswer();
     return typeof answer === 'string' ? answer : '';
   };
@@ -173,7 +173,7 @@ export function importer(/** @type {() => void} */ done) {
     file = chosen;
     firstCount.reset();
     recount.reset();
-    arrival.showCounts(undefined);
+    arrival.showCounts({});
     form.reset();
     read.reset();
     return look();

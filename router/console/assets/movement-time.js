@@ -5,6 +5,7 @@ import {serverNow} from './server-clock.js';
 import {el, field, joinWithAnd, json, newKey, skuPath, soon, text, units, when} from './ui.js';
 
 /** @typedef {{skus: number, sku: string, counted_at: string}} RecentCounts */
+/** @typedef {{recent_counts?: RecentCounts, last_count?: {sku: string, counted_at: string}}} Counts */
 /** @typedef {{happened_at?: string}} MovementTime */
 /**
  * @typedef {object} Wording
@@ -21,7 +22,7 @@ const MAX_NAMED_SKUS = 5;
 
 /**
  * movementTimeQuestion returns the optional time field. Once it knows of a recent count, it also shows the question,
- * which has no preselected answer.
+ * which has no preselected answer. It only names an older count.
  * @param {Wording} wording
  * @param {() => void} [onChange] is called when the user has changed the answer.
  */
@@ -38,7 +39,8 @@ export function movementTimeQuestion({label, hint, question, afterMeans = 'The s
   const notice = el('div.notice.warning', {hidden: true}, choices);
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const time = field(`${label} (${zone})`, {name: 'happened_at', type: 'datetime-local', step: 'any'}, hint);
-  const element = el('fieldset.movement-time', {}, el('div', {ariaLive: 'polite'}, notice), time);
+  const olderCount = el('p.note', {hidden: true});
+  const element = el('fieldset.movement-time', {}, el('div', {ariaLive: 'polite'}, notice, olderCount), time);
   element.addEventListener('change', (/** @type {Event} */ event) => {
     event.stopPropagation();
     highlightIfUnanswered();
@@ -50,7 +52,9 @@ export function movementTimeQuestion({label, hint, question, afterMeans = 'The s
   }
 
   // showCounts must get the result of a dry run without a time, because other results omit the counts.
-  function showCounts(/** @type {RecentCounts | undefined} */ counts) {
+  function showCounts(/** @type {Counts} */ {recent_counts: counts, last_count: last}) {
+    olderCount.hidden = !last || Boolean(counts);
+    if (last) text(olderCount, `The last count was on ${when(last.counted_at)} (${last.sku}). If the change came before it, fill in “${label}”.`);
     if (counts?.counted_at !== recent?.counted_at) { // The answer was about another count.
       before.control.checked = false;
       after.control.checked = false;
@@ -96,7 +100,7 @@ export function movementTimeQuestion({label, hint, question, afterMeans = 'The s
     const thisCheck = ++latestCheck;
     const dryRun = await json('POST', 'v1/bulk?dry_run=true', {body: change, headers: {'Idempotency-Key': newKey()}});
     if (dryRun.unchecked && !dryRun.recent_counts) throw new Error(`${dryRun.warning} Try again, or fill in “${label}”.`);
-    if (thisCheck === latestCheck) showCounts(dryRun.recent_counts);
+    if (thisCheck === latestCheck) showCounts(dryRun);
     return dryRun;
   }
 
@@ -127,10 +131,11 @@ export async function describeCountsSince({happened_at: happenedAt}, {skus}) {
   /** @type {{sku: string, last_counted_at?: string}[] | undefined} */
   const current = await Promise.all(skus.map((sku) => json('GET', skuPath(sku, '?consistency=strong')))).catch(() => undefined);
   if (!current) return rule;
-  const counted = current.filter((sku) => Date.parse(sku.last_counted_at ?? '') >= Date.parse(happenedAt)).map(({sku}) => sku);
+  const counted = current.filter((sku) => Date.parse(sku.last_counted_at ?? '') >= Date.parse(happenedAt));
   if (counted.length === 0) return '';
-  const names = counted.length > MAX_NAMED_SKUS ? units(counted.length, 'SKU') : joinWithAnd(counted);
-  return `The stock on hand of ${names} is unchanged, because a count already includes the change.`;
+  const names = counted.length > MAX_NAMED_SKUS ? units(counted.length, 'SKU') : joinWithAnd(counted.map(({sku}) => sku));
+  const latest = Math.max(...counted.map((sku) => Date.parse(sku.last_counted_at ?? '')));
+  return `The stock on hand of ${names} is unchanged, because the count of ${soon(latest)} already includes the change of ${soon(happenedAt)}.`;
 }
 
 // describeUntimedCounts returns the warning about the counts that cannot include a late movement, or '' if there are none.

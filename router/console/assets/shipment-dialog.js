@@ -63,7 +63,7 @@ export function askWhatShipped(target, change) {
       const dryRun = await json('POST', 'v1/bulk?dry_run=true', {body: {...target.select, ...answer.shipment}});
       if (turn !== latestTurn) return;
       if (dryRun.unchecked && answer.orders) throw new Error(dryRun.warning);
-      if (answer.orders && !answer.shipment.happened_at) time.showCounts(dryRun.recent_counts);
+      if (answer.orders && !answer.shipment.happened_at) time.showCounts(dryRun);
       if (typeof readAnswers() === 'string') {
         await preview();
         return;

@@ -19,6 +19,8 @@ import {onWall} from './wall.js';
 export function sku(name) {
   const act = buttons();
   const top = hero(el('h1', {}, name), act.element);
+  const lastCount = el('p.note');
+  top.element.append(lastCount);
   const through = curve();
   const shards = bucketsPanel();
   const rules = policy(name);
@@ -46,6 +48,8 @@ export function sku(name) {
       else if (m.sku.backorder_limit || m.sku.expected_at || m.sku.short) preordered.reveal();
       [top, made, through, rules].forEach((part) => { part.update(m.sku); });
       act.update(single(m.sku));
+      lastCount.hidden = !m.sku.last_counted_at;
+      if (m.sku.last_counted_at) text(lastCount, `Last counted on ${when(m.sku.last_counted_at)}.`);
       placeBuckets(shards.element, sales, m.demo);
       shards.update(m);
       group.hidden = !m.sku.limit_group;
@@ -59,7 +63,8 @@ export function sku(name) {
 // components shows what a SKU consists of that has no stock of its own.
 function components() {
   const list = el('ul');
-  const element = el('section', {}, el('h2', {}, 'Bundle components'), list);
+  const element = el('section', {}, el('h2', {}, 'Bundle components'), list,
+    el('p.note', {}, 'A bundle has no stock of its own. Restock, limit and ship its components instead.'));
   return {element, update(sku) {
     element.hidden = !sku.components;
     keyed(list, sku.components ?? [], (c) => c.sku, (c) => {

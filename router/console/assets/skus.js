@@ -196,6 +196,13 @@ function byEnd(rows, known, shown) {
   return shown ? shown.map((s) => rows.find((r) => r.sku === s.sku) ?? s) : rows.sort((a, b) => end(a) - end(b));
 }
 
+// describeStock returns the words below a row's available units.
+function describeStock(sku) {
+  if (sku.bundle) return 'Bundle';
+  if (!isTracked(sku)) return '';
+  return `${sku.backorder_limit ? 'Pre-order, ' : ''}${count(sku.on_hand)} on hand`;
+}
+
 // row is a line of the table.
 function row(sku, known, chosen) {
   let now;
@@ -212,7 +219,7 @@ function row(sku, known, chosen) {
     now = s;
     text(name, s.name ?? '');
     text(sale, availableText(s));
-    text(of, isTracked(s) ? `${count(s.on_hand)} on hand` : '');
+    text(of, describeStock(s));
     status.update(skuBadgeStatus(s));
     for (const [cell, at] of [[opens, s.sale_starts_at], [ends, s.sale_ends_at]]) {
       text(cell, at ? soon(at) : '–');

@@ -18,7 +18,8 @@ export function bar(kind = 'bar') {
   const pieces = parts.map((p) => el(`i.${p.color}`));
   const element = el(`div.stock.${kind}`, {'aria-hidden': 'true'}, ...pieces);
   return {element, update(s) {
-    parts.forEach((p, i) => { pieces[i].style.flexGrow = s.on_hand && isTracked(s) ? p.of(s) / s.on_hand : 0; });
+    const total = Math.max(s.on_hand, parts.reduce((sum, p) => sum + p.of(s), 0)); // Pre-orders exceed the stock on hand.
+    parts.forEach((p, i) => { pieces[i].style.flexGrow = total && isTracked(s) ? p.of(s) / total : 0; });
   }};
 }
 

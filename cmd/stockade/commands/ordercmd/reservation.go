@@ -186,6 +186,12 @@ func withOrderAction(cmd *cobra.Command, allUsage string, buildBody func([]api.L
 				r.Unshipped = nil
 			}
 			showReservation(w, r)
+			if happenedAt, changesOnHand := movementOf(body); changesOnHand {
+				if *all {
+					lines = r.Lines
+				}
+				showLastCount(cmd, w, lines, happenedAt)
+			}
 		})
 	}
 	return cmd

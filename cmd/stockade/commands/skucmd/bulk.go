@@ -206,7 +206,7 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 			fmt.Fprintln(w, "Deleting a SKU discards its stock, and cannot be undone.")
 		}
 		cli.ShowBuyerLimitWarning(w, body)
-		cli.ShowEffectOfCounts(w, r)
+		cli.ShowEffectOfCounts(w, r, body.HappenedAt)
 		cli.ShowWaitlistEntries(w, r)
 		cli.ShowShortfall(w, r, "This change would leave")
 		showShipments(w, r.Shipments)

@@ -67,7 +67,8 @@ or "Never out of stock" marks the SKUs that never sell out.
 
 If you enter a delivery late, pass --happened-at, or add a column "happened_at".
 Otherwise, an inventory count that was taken in between already includes the units,
-and they are added twice.
+and they are added twice. The column can have dates without times, except for the
+day of a SKU's last count.
 
 If you do not report each shipment, a count must say which orders had left. Use
 --shipped for the first count of a SKU, and --recount-shipped for later counts.

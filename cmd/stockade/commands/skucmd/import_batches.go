@@ -97,6 +97,9 @@ func (im *importer) addRetriedCounts(s, retry *api.ImportSummary) {
 			s.RecentCounts.SKU, s.RecentCounts.CountedAt = uploaded.SKU, uploaded.CountedAt
 		}
 	}
+	if last := retry.LastCount; last != nil {
+		s.LastCount = bulk.LaterCount(s.LastCount, last.SKU, last.CountedAt)
+	}
 	for _, warning := range retry.Warnings {
 		switch warning.Code {
 		case api.ImportWarningRecentCount, api.ImportWarningIncludedInCount, api.ImportWarningUntimedCount:
@@ -267,8 +270,12 @@ func (im *importer) postRows(rows []int, countedAt api.Time) error {
 		}
 		body = row.AppendJSON(body, im.RecordsInventoryCounts)
 	}
+	parameters := imports.Parameters
+	if im.hasRestockTimeColumn() { // A row may have only a date.
+		parameters = slices.Concat(parameters, []string{"time_zone"})
+	}
 	response, err := im.client.Stream(im.cmd.Context(), admin.Request{
-		Method: http.MethodPost, Path: importRoute, Query: im.query(imports.Parameters),
+		Method: http.MethodPost, Path: importRoute, Query: im.query(parameters),
 		Header:    map[string]string{"Content-Type": "application/x-ndjson", "Accept": "application/x-ndjson"},
 		Body:      bytes.NewReader(body),
 		OnSuccess: im.undo.readHeader,

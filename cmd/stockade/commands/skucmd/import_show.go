@@ -73,6 +73,9 @@ func showImportSummary(w io.Writer, s *api.ImportSummary, hasRecountCutoff bool)
 		showAdvice(w, r.Code, r.Hint)
 	}
 	showImportWarnings(w, s.Warnings)
+	if s.LastCount != nil && s.RecentCounts == nil { // A recent count has a warning instead.
+		fmt.Fprintf(w, "\n%s\n", cli.DescribeLastCount(s.LastCount, 0))
+	}
 	fmt.Fprintln(w)
 	showFileInterpretation(w, &s.Reading, s.DryRun)
 	if len(s.Sheets) > 0 {

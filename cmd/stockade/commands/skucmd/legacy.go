@@ -45,6 +45,11 @@ func (im *importer) hasRestockTimes(content []byte) bool {
 		return false
 	}
 	_ = im.Read(bytes.NewReader(content), im.flagValueForParameter, stockfile.Options{Language: userLanguage()}) // The import reports errors.
+	return im.hasRestockTimeColumn()
+}
+
+// hasRestockTimeColumn is hasRestockTimes for the file that has been read.
+func (im *importer) hasRestockTimeColumn() bool {
 	return slices.ContainsFunc(im.File.Reading.Columns, func(c api.ImportColumn) bool { return c.Field == "happened_at" })
 }
 

@@ -16,6 +16,7 @@ import (
 	"stockade/internal/wording"
 	"stockade/router/api"
 	"stockade/router/policy"
+	"stockade/router/warnings"
 )
 
 // formatAvailable formats the available units of a SKU. A bundle of untracked SKUs is not marked as untracked, but
@@ -175,6 +176,9 @@ func showStockLevels(w io.Writer, sku *api.SKU) {
 		fmt.Fprintf(w, "  allocated\t%d (temporarily, from %s; unsold units return at %s)\n", b.Quantity, b.From, b.BackAt)
 	}
 	fmt.Fprintf(w, "book inventory\t%d\n", sku.Booked)
+	if sku.LastCountedAt != 0 {
+		fmt.Fprintf(w, "last counted\t%s (an earlier movement needs --happened-at)\n", warnings.FormatTime(sku.LastCountedAt, time.Local))
+	}
 }
 
 // backorderNote returns the explanation that follows the available units if some of them are not on hand, or "".

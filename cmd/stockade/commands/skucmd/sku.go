@@ -14,7 +14,6 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
-	"stockade/internal/wording"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -355,66 +354,6 @@ to check.`,
 		return cli.WarnIfStopFailed(err)
 	}
 	return cmd
-}
-
-func newSKUDeleteCommand() *cobra.Command {
-	cmd := cli.WithAPIFlags(&cobra.Command{
-		Use:   "delete SKU",
-		Short: "Delete a SKU that is not on sale",
-		Long: `Permanently delete a SKU, including its policy and its remaining stock. Units that
-were sold can still be returned.
-
-A SKU can be deleted only if all of these conditions are met:
-
-  - Its sale is paused or has ended.
-  - It has no open reservations.
-  - It is not a component of another SKU.
-  - If you report shipments, all of its sold units have shipped.
-
-On a terminal, the command shows the SKU's stock and when it was last requested,
-and then asks for confirmation.
-
-To delete several SKUs, use "stockade sku bulk --delete".`,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 1 {
-				return cli.UsageErrorf(cmd, `%s; to delete several SKUs, use "stockade sku bulk --delete"`, cli.WrongArgsMessage(cmd, args))
-			}
-			return cobra.ExactArgs(1)(cmd, args)
-		},
-	})
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		_, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodDelete, Path: cli.SKUPath(args[0], "")})
-		return err
-	}
-	return cli.WithConfirmation(cmd, previewSKUDeletion)
-}
-
-// previewSKUDeletion is the cli.PreviewFunc of "stockade sku delete". It shows the SKU's stock and when the SKU
-// was last requested.
-func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
-	s, err := cli.FetchJSON[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "")})
-	if err != nil {
-		return cli.Preview{}, err
-	}
-	name := strings.TrimSpace(s.SKU + " " + api.NameIn(s.Metadata))
-	if api.IsTracked(s.Tracked) {
-		fmt.Fprintf(w, "SKU %s has %s on hand, including %d committed. "+
-			"Its stock and policy will be deleted permanently.\n", name, wording.Count(s.OnHand, "unit"), s.Committed)
-	} else {
-		fmt.Fprintf(w, "SKU %s is not tracked. Its policy will be deleted permanently.\n", name)
-	}
-	query := map[string]string{"since": api.TimeOf(s.AsOf.Time().AddDate(0, 0, -60)).String(), "step": "60"}
-	h, err := cli.FetchJSON[api.History](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/history"), Query: query})
-	if err == nil && len(h.Data) > 0 {
-		fmt.Fprintf(w, "The SKU was last requested about %s.\n", cli.FormatTimeAgo(h.Data[len(h.Data)-1].At, s.AsOf.Time()))
-	} else {
-		fmt.Fprintln(w, "No requests for the SKU are on record.")
-	}
-	if !s.Paused && (s.SaleEndsAt == 0 || s.SaleEndsAt > s.AsOf) {
-		fmt.Fprintln(w, "The deletion will be rejected, because the SKU is not paused and its sale has not ended. Pause the SKU first.")
-		return cli.Preview{Document: s}, nil
-	}
-	return cli.Preview{Phrase: "delete " + args[0], Document: s}, nil
 }
 
 func newSKUBuyerCommand() *cobra.Command {

@@ -376,6 +376,12 @@ class BulkResult(TypedDict):
     """The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
     them when they are reachable again. Present only in the response to such a change.
     """
+    last_count: NotRequired[LastCount]
+    """The latest count of the SKUs that a `delta` or a `sold_before` affects. Absent in a retry."""
+    unshipped_units: NotRequired[int]
+    """The number of sold units that `delete` discards, although they are not marked as shipped. Absent if there are
+    none, and in a retry.
+    """
 
 
 class Buyer(TypedDict):
@@ -738,6 +744,15 @@ class ImportReading(TypedDict):
     """The parsing settings that are relevant to this file."""
     columns: NotRequired[list[ImportColumn]]
     """All columns of the file, in order."""
+
+
+class LastCount(TypedDict):
+    """The latest inventory count of the SKUs of a stock movement, whatever its age. It omits counts without a time."""
+
+    sku: str
+    """The SKU that was counted last."""
+    counted_at: str
+    """The time of that count."""
 
 
 class LateReturn(TypedDict):
@@ -1333,6 +1348,8 @@ class SKUSummary(TypedDict):
     """When the policy was last changed."""
     tracked: NotRequired[bool]
     """`false` for an untracked SKU, which never sells out. Absent for all other SKUs."""
+    bundle: NotRequired[bool]
+    """`true` for a bundle, which has no stock of its own. Present only in lists."""
 
 
 class SKUVersion(TypedDict):
@@ -5467,6 +5484,7 @@ __all__ = [
     "ImportOption",
     "ImportPart",
     "ImportReading",
+    "LastCount",
     "LateReturn",
     "Line",
     "Note",
