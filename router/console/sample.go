@@ -76,7 +76,7 @@ func (d LatencyHistogram) since(before LatencyHistogram) LatencyHistogram {
 // summarizeStock sums the stock levels and the demand of a SKU over all shards, and calculates any oversold units.
 func summarizeStock(s *router.Stock) api.BusySKU {
 	document := s.Document()
-	b := api.BusySKU{SKU: document.SKU, Sums: s.TotalLevels(), Drawing: isDrawing(&document), LimitGroup: document.LimitGroup}
+	b := api.BusySKU{SKU: document.SKU, Sums: document.Sums, Drawing: isDrawing(&document), LimitGroup: document.LimitGroup}
 	b.Oversold = b.OnHand + int64(s.Anchor.NotInWarehouse)
 	for i := range s.Cut {
 		b.Rate += s.Cut[i].DemandRate
@@ -86,7 +86,6 @@ func summarizeStock(s *router.Stock) api.BusySKU {
 	b.Oversold = max(0, b.Oversold)
 	if s.Anchor.Policy.Untracked {
 		b.Tracked = new(false)
-		b.Sums = document.Sums
 		b.Oversold = 0 // An untracked SKU has no stock that its sales could exceed.
 	}
 	return b

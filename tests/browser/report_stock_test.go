@@ -16,6 +16,7 @@ func TestStockInSaleReport(t *testing.T) {
 		step{"shortfall", b.checkReportOfShortfall},
 		step{"backorders", b.checkReportOfBackorders},
 		step{"removal", b.checkReportOfRemoval},
+		step{"bundle", b.checkReportOfBundle},
 		step{"stopped sales", b.checkReportOfStoppedSales},
 	)
 }
@@ -49,6 +50,19 @@ func (b *browser) checkReportOfBackorders() {
 	b.visit("/#/after/boot", `document.body.innerText.includes('Current stock: 10 on hand, 13 sold but not shipped')`)
 	b.screenshotPage("light-report-backorders")
 	b.waitForText("Backordered: 3 units")
+}
+
+func (b *browser) checkReportOfBundle() {
+	b.createAndSell("pot", `{"on_hand":9}`, 1)
+	b.callAPI("PUT", b.adminURL+"/v1/skus/lid", `{"on_hand":20}`, nil)
+	b.callAPI("PUT", b.adminURL+"/v1/skus/kit", `{"components":[{"sku":"lid","quantity":1},{"sku":"pot","quantity":1}]}`, nil)
+	b.mustBuy(`{"sku":"kit","quantity":3}`)
+	b.visit("/#/after/kit?range=1h", `document.querySelector('.lead')?.textContent.startsWith('5 available now.')`)
+	b.waitForTexts(".lead a", "lid", "pot")
+	b.screenshotPage("light-report-bundle")
+	eval[any](b, `document.querySelector('.lead a').click()`)
+	b.waitFor(`location.hash === '#/after/lid?range=1h' && document.querySelector('.facts')?.textContent.includes('Units sold3')`)
+	b.waitForText("Returned or canceled")
 }
 
 // checkReportOfRemoval takes back the unsold units after the last sale.

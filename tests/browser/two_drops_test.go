@@ -42,7 +42,7 @@ func (b *browser) checkFirstDrop() {
 	b.waitForTexts(".names tbody a", ridgeSKUs...)
 	b.visit("/#/group/ridge-10-group", `document.querySelector('.hero h1').textContent === 'Ridge Runner'`)
 	b.waitForTexts(".sizes [data-label=waiting]", "0 3 0 2 0")
-	b.waitForTexts(".legend.big li:first-child, .sale-totals li", "2 sold, not shipped", "10 sold in total", "5 on the waitlist")
+	b.waitForTexts(".legend.big li:first-child, .sale-totals li", "2 sold, not shipped", "5 on the waitlist")
 	b.expectButtons([]string{"Pause Ridge Runner"}, nil)
 	b.waitFor(`document.querySelector('.wide-and-side + .buckets')`)
 	b.waitFor(`[...document.querySelectorAll('.bucket-bar .sold')].some((piece) => piece.style.width === '100%')`)
@@ -82,7 +82,7 @@ func (b *browser) checkSecondDrop() {
 		b.callAPI("PATCH", b.adminURL+"/v1/skus/"+sku, `{"sale_starts_at":"`+started+`"}`, nil)
 	}
 	b.mustBuy(`{"sku":"ridge-8","quantity":2,"buyer_id":"second"}`)
-	b.waitForTexts(".hero .number, .sale-totals li:not([hidden])", "15", "12 sold in total")
+	b.waitForTexts(".hero .number, .sale-totals:not([hidden])", "15")
 	b.screenshotPage("light-second-drop-started")
 }
 

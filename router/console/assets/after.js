@@ -1,6 +1,7 @@
 // After the sale: what was sold and who got nothing, on one page to print and to pass on.
 import {NOT_TRACKED, attempt, brief, count, duration, el, isTracked, joinWithAnd, keyed, say, skuLink, skuPath, stamp, text, units} from './ui.js';
 import {withParameters} from './address.js';
+import {bundleSummary} from './bundle-report.js';
 import {chart, legend} from './charts.js';
 import {concernsSales, notes} from './diary.js';
 import {exportButton} from './export.js';
@@ -80,11 +81,13 @@ export function after(name) {
   const steps = el('h2');
   const stockLevels = el('section.figure', {}, el('h2', {}, 'Stock levels'), left.element, curve.element);
   const reconciliation = el('section', {}, el('h2', {}, 'Stock reconciliation'), proof);
+  const sales = el('section.figure', {}, steps, right.element, pace.element);
   const there = el('div', {hidden: true}, estimate, facts, stockLevels,
-    el('div.halves', {}, el('section.figure', {}, steps, right.element, pace.element), el('section', {}, el('h2', {}, 'Reservation requests by outcome'), funnel, lost)),
+    el('div.halves', {}, sales, el('section', {}, el('h2', {}, 'Reservation requests by outcome'), funnel, lost)),
     reconciliation, el('section.sku-changes', {}, el('h2', {}, 'Changes'), list.element));
   let shown;
   let long; // The history of all days is read at most once.
+  let sku; // The SKU is read at most once, and only if it may be a bundle.
   const incomplete = incompleteNotice();
   const readPath = pageReader();
   const read = (since, until) => readPath(skuPath(name, '/history'), {since, until}, LONG_TIMEOUT).catch((error) => {
@@ -107,9 +110,15 @@ export function after(name) {
       text(lead, 'This SKU does not exist, and has no reservation requests on record for this period.');
       return;
     }
+    if (!h.deleted && !h.data.some((r) => r.held || r.sold)) sku ??= await readPath(skuPath(name));
+    const showBundle = () => lead.replaceChildren(...bundleSummary(sku, (component) => link(component, range.parameters)));
     if (!h.data.length) {
       incomplete.update(h);
       text(when, describeRange(h));
+      if (sku?.components) {
+        showBundle();
+        return;
+      }
       text(lead, `No reservation requests ${isIncomplete(h) ? 'are on record for' : 'in'} this period.`);
       if (!asked.until) again = setTimeout(start, 5000);
       return;
@@ -122,6 +131,10 @@ export function after(name) {
     shown = h;
     incomplete.update(combineCoverage([searched, h]));
     show(h);
+    if (sku?.components) {
+      showBundle();
+      return;
+    }
     if (h.deleted) {
       title.replaceChildren(name);
       lead.append(' This SKU has been deleted, so its stock levels are not shown.');
@@ -144,7 +157,8 @@ export function after(name) {
     const answers = {};
     for (const r of h.data) for (const [code, n] of Object.entries(r.answers)) answers[code] = (answers[code] ?? 0) + n;
     there.hidden = false;
-    for (const section of [stockLevels, reconciliation]) section.hidden = !isTracked(h) || Boolean(h.deleted);
+    for (const section of [stockLevels, reconciliation]) section.hidden = !isTracked(h) || Boolean(h.deleted || sku?.components);
+    sales.hidden = Boolean(sku?.components);
     range.suggest(h);
     text(when, describeRange(h));
     const took = Date.parse(h.sold_out_at) - 1000 * first.at;
@@ -158,9 +172,9 @@ export function after(name) {
     const missed = isEstimate(totals) ? ['Missed demand (estimate)', count(missedDemand(totals))] : ['Missed demand', describeMissedDemand([totals])];
     text(estimate, explainEstimate(totals));
     estimate.hidden = !estimate.textContent;
-    const rows = [['Units sold', count(sum((r) => r.sold))], missed,
+    const rows = sku?.components ? [missed] : [['Units sold', count(sum((r) => r.sold))], missed,
       ['Reserved now', reservedNow], ['Released', count(sum((r) => r.freed))],
-      ['Returned', count(sum((r) => r.returned ?? 0))], ['Available now', availableNow],
+      ['Returned or canceled', count(sum((r) => r.returned ?? 0))], ['Available now', availableNow],
       [`Peak reserved per ${h.step_seconds === 1 ? 'second' : step}`, count(most.held)]];
     facts.replaceChildren(...rows.map(([k, v]) => el('div', {}, el('dt', {}, k), el('dd', {}, v))));
     text(steps, `Units sold and requests rejected per ${h.step_seconds === 1 ? 'second' : step}`);

@@ -92,7 +92,7 @@ function take(moment) {
   moment.group &&= inSizeOrder(moment.group);
   if (sku) moment.counted = moment.at;
   // While a shard has no leader a SKU can't be counted: then what was known stays, with its time.
-  else if (moment.uncounted && before?.name === moment.name && before.scope === moment.scope) Object.assign(moment, {sku: before.sku, group: before.group, sold_in_total: before.sold_in_total, state: before.state, counted: before.counted});
+  else if (moment.uncounted && before?.name === moment.name && before.scope === moment.scope) Object.assign(moment, {sku: before.sku, group: before.group, state: before.state, counted: before.counted});
   if (!before || String(shownSKUs(before)) !== String(shownSKUs(moment))) live.seconds = live.seconds.map(({stock, ...rest}) => rest);
   const known = new Map(live.seconds.map((s) => [s.at, s]));
   for (const s of moment.seconds) known.set(s.at, {stock: known.get(s.at)?.stock, ...s});

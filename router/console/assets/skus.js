@@ -1,7 +1,7 @@
 // All SKUs, a page at a time: search and filters, several at once, new ones, and many from a file.
 import {REFRESH, ask, attempt, availableText, count, el, field, isTracked, json, keyed, newKey, rate, skuLink, skuPath, soon, text, units, when} from './ui.js';
 import {addressParameters, saveInAddress} from './address.js';
-import {SALE_STATUS, badge, saleStatus, skuBadgeStatus} from './badges.js';
+import {badge, skuBadgeStatus} from './badges.js';
 import {buyerRequiredOption} from './buyer-required.js';
 import {lastTurn, drawField} from './draw.js';
 import {exportButton} from './export.js';
@@ -20,17 +20,14 @@ import {hasRole} from './who.js';
 const PAGE = 100; // rows, until more are asked for
 const RECOUNT = 30_000; // milliseconds after which all pages are counted again
 const PAUSE_PER_COUNT_TIME = 60; // A count that takes five seconds is repeated after five minutes.
-const PACE = 300_000; // milliseconds over which the pace is measured
-const LEAST = 20; // units: with fewer it says too little
 const BUSY = 'busy'; // no filter of the API, but its list of what sells now
 const FILTERS = {
   '': 'All SKUs', [BUSY]: 'Selling now', 'not_paused,not_opens,not_sold_out': 'Started, in stock, not paused', paused: 'Paused', sold_out: 'Sold out', low: 'Low stock', shortfall: 'Shortfall', opens: 'Scheduled', not_opens: 'Already started',
   ends: 'Has end time', not_ends: 'No end time', limited: 'Has purchase limit', not_limited: 'No purchase limit',
 };
-const COLUMNS = ['SKU', 'Available', 'Status', 'Starts', 'Ends', 'Limit', 'Units/min', 'Est. sell-out'];
+const COLUMNS = ['SKU', 'Available', 'Status', 'Starts', 'Ends', 'Limit', 'Units/s requested', 'Est. sell-out'];
 
 export function skus() {
-  const known = new Map(); // by name: {seen: [[when, units for sale]], pace, gone}
   const read = pageReader();
   const saved = addressParameters();
   let list = {rows: [], asked: null, total: null, counted: -Infinity, more: false}; // what is shown, and for which search and filter
@@ -51,7 +48,7 @@ export function skus() {
 
   // choice shows what is chosen.
   const choice = () => {
-    keyed(rows, list.rows, (s) => s.sku, (s) => row(s.sku, known, chosen));
+    keyed(rows, list.rows, (s) => s.sku, (s) => row(s.sku, chosen));
     every.checked = list.rows.length > 0 && list.rows.every((s) => chosen.has(s.sku));
     every.indeterminate = !every.checked && list.rows.some((s) => chosen.has(s.sku));
     const hasMore = list.more && list.total && !list.hasGroupRows && JSON.stringify(selection()) === JSON.stringify(list.asked);
@@ -75,9 +72,8 @@ export function skus() {
       const page = await pagesWithGroup(read, asked, most);
       pause = pauseAfter(startedAt, REFRESH * Math.ceil(most / 1000));
       if (turn !== latest) return; // an earlier answer must not replace a later one
-      for (const s of page.rows) measure(known, s);
       const same = JSON.stringify(asked) === JSON.stringify(list.asked);
-      if (asked.top) page.rows = byEnd(page.rows, known, same && rows.matches(':hover, :focus-within') && list.rows);
+      if (asked.top) page.rows = byEnd(page.rows, same && rows.matches(':hover, :focus-within') && list.rows);
       list = {...(same ? list : {total: null, counted: -Infinity}), ...page, asked};
       show();
       const slowCountPause = every.checked ? 0 : PAUSE_PER_COUNT_TIME * lastCountMs; // "Select all" needs a recent total.
@@ -175,24 +171,12 @@ async function pagesWithGroup(read, asked, most) {
   return {rows: inSizeOrder(rows), more: page.more, group, hasGroupRows: Boolean(group?.data.some((s) => !matchesSearch(s, asked.search)))};
 }
 
-// measure notes how many units there are, and from that when the last one goes: as the nodes do for what sells most, whose word goes first.
-// Times in which units came in, left or were corrected don't count.
-function measure(known, s) {
-  const k = known.get(s.sku) ?? {seen: []};
-  const now = performance.now();
-  k.seen.push({at: now, left: s.available ?? 0, of: s.on_hand - s.safety_stock});
-  while (k.seen[0].at < now - PACE) k.seen.shift();
-  const steps = k.seen.slice(1).map((b, i) => [k.seen[i], b]).filter(([a, b]) => a.of === b.of && a.left);
-  const [went, span] = [steps.reduce((n, [a, b]) => n + a.left - b.left, 0), steps.reduce((n, [a, b]) => n + b.at - a.at, 0)];
-  k.pace = span > 1000 && went > 0 ? 60_000 * went / span : null;
-  const told = live.moment?.busy.find((b) => b.sku === s.sku)?.gone_at;
-  k.gone = saleStatus(s) !== SALE_STATUS.onSale ? null : told ? Date.parse(told) : went >= LEAST && k.pace ? serverNow() + 60_000 * s.available / k.pace : null;
-  known.set(s.sku, k);
-}
+// demandOf returns the server's rate and forecast for a SKU. The server has them only for the busiest SKUs.
+const demandOf = (/** @type {string} */ sku) => live.moment?.busy.find((b) => b.sku === sku);
 
 // byEnd sorts what runs out next to the top. While somebody is at the rows that are shown, these keep their places.
-function byEnd(rows, known, shown) {
-  const end = (s) => known.get(s.sku).gone ?? Number.MAX_VALUE;
+function byEnd(rows, shown) {
+  const end = (s) => Date.parse(demandOf(s.sku)?.gone_at) || Number.MAX_VALUE;
   return shown ? shown.map((s) => rows.find((r) => r.sku === s.sku) ?? s) : rows.sort((a, b) => end(a) - end(b));
 }
 
@@ -204,7 +188,7 @@ function describeStock(sku) {
 }
 
 // row is a line of the table.
-function row(sku, known, chosen) {
+function row(sku, chosen) {
   let now;
   const box = el('input', {type: 'checkbox', ariaLabel: `Select ${sku}`, onchange: () => chosen.set([now], box.checked)});
   const [name, sale, of] = [el('small.note'), el('b'), el('small.note')];
@@ -215,7 +199,6 @@ function row(sku, known, chosen) {
     box.checked = chosen.has(sku);
     text(reason, chosen.reasonFor(sku));
     if (s === now) return;
-    const k = known.get(sku);
     now = s;
     text(name, s.name ?? '');
     text(sale, availableText(s));
@@ -227,7 +210,8 @@ function row(sku, known, chosen) {
     }
     text(draw, s.draw_seconds ? `Draw until ${soon(lastTurn(s))}` : '');
     text(limit, [s.max_per_buyer && `${count(s.max_per_buyer)} per buyer${s.limit_group ? ` across ${s.limit_group}` : ''}`, s.max_per_reservation && `${count(s.max_per_reservation)} per reservation`].filter(Boolean).join(', ') || '–');
-    text(pace, k.pace ? rate(k.pace) : '–');
-    text(gone, k.gone && k.gone < serverNow() + 86_400_000 ? soon(k.gone) : '–');
+    const demand = demandOf(sku);
+    text(pace, demand?.rate ? rate(demand.rate) : '–');
+    text(gone, demand?.gone_at ? soon(demand.gone_at) : '–');
   }};
 }

@@ -44,10 +44,9 @@ export function hero(title, actions = null) {
   const product = el('p.product');
   const status = badge();
   const shortfall = el('p.shortfall.bad', {hidden: true});
-  const [sold, waiting] = [el('b'), el('b')];
+  const waiting = el('b');
   const waitlist = el('li', {}, waiting, ' on the waitlist');
-  const sales = el('li', {}, sold, ' sold in total');
-  const totals = el('ul.legend.sale-totals', {}, sales, waitlist);
+  const totals = el('ul.legend.sale-totals', {}, waitlist);
   const element = el('section.hero', {}, el('div.title', {}, title, status.element, product),
     el('p.left-now', {}, number, el('span.beside', {}, unit, how)), actions, all.element, legend, totals, shortfall);
   return {element, update(sku, subtitle = productNameOf(sku)) {
@@ -60,12 +59,8 @@ export function hero(title, actions = null) {
     text(how, age() ? `Updated ${duration(age())} ago: ${live.moment.uncounted}` : stateOf(live.moment));
     how.hidden = how.textContent === status.element.textContent;
     legend.hidden = Boolean(sku.components);
-    totals.hidden = legend.hidden;
-    // A node of an earlier release does not send the total. A bundle's sales are those of its components.
-    sales.hidden = live.moment.sold_in_total === undefined || Boolean(live.moment.group?.some((member) => member.components));
-    text(sold, count(live.moment.sold_in_total ?? 0));
+    totals.hidden = legend.hidden || !sku.waiting;
     text(waiting, count(sku.waiting ?? 0));
-    waitlist.hidden = !sku.waiting;
     all.element.hidden = legend.hidden || !isTracked(sku);
     shortfall.hidden = !sku.short;
     text(shortfall, sku.short ? `Shortfall: ${units(sku.short)}. Incoming and released stock covers the shortfall first.` : '');

@@ -17,7 +17,7 @@ const COLUMNS = [
   {name: 'SKU', key: 'sku', of: (s) => s.position ?? s.sku}, {name: 'Units sold', key: 'sold', of: (s) => s.sold, sum: true}, {name: 'Sold out at', key: 'sold_out_at', of: (s) => s.sold_out_at ?? null, time: true},
   {name: 'Missed demand', key: 'missed_demand', of: missedDemand, describe: describeMissedDemand, sum: true}, {name: 'Rejected: other', key: 'rejected', of: (s) => s.refused_other, sum: true},
   {name: 'Released', key: 'released', of: (s) => s.freed, sum: true}, {name: 'Available now', key: 'available', of: (s) => (isTracked(s) ? s.available ?? 0 : null), sum: true, stock: true},
-  {name: 'Returned', key: 'returned', of: (s) => s.returned ?? 0, sum: true},
+  {name: 'Returned or canceled', key: 'returned', of: (s) => s.returned ?? 0, sum: true},
 ];
 
 // cellText returns the text of a SKU's cell in a column.
