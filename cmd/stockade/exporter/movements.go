@@ -12,7 +12,8 @@ import (
 
 // The table stockade_movements is an append-only record of changes in quantity, so later events never change the
 // figures of an earlier day. Rows with a reservation are sales and returns. The other rows of a SKU add up to its
-// stock on hand. This also holds if events were missed, because the next event makes up the difference.
+// stock on hand. Each has the change that its event reports. The stock on hand can change by another amount, because it
+// stops at zero and because events can be missed. A row of the kind "present" has that remainder.
 
 const (
 	createMovementTableSQL = `
@@ -57,8 +58,21 @@ func (l *movementList) add(e *api.Event, kind string, key reservationLineKey, at
 	*l = append(*l, m)
 }
 
-// loadStockMovements returns a movement for each event that changes a SKU's stock on hand, starting from the stock in
-// the tables.
+// addStockChange appends the movements of a SKU event. onHandBefore is the SKU's stock on hand in the tables.
+func (l *movementList) addStockChange(e *api.Event, onHandBefore int64) {
+	sku := e.Data.SKU
+	change := e.Data.Change
+	if e.Type == api.EventSKUDeleted { // This event has no change.
+		change = sku.OnHand - onHandBefore
+	}
+	l.add(e, strings.TrimPrefix(string(e.Type), "sku."), reservationLineKey{sku: sku.SKU}, e.Timestamp, change)
+	// The remainder has no reference, so that the rows of a delivery add up to the delivered units.
+	if remainder := sku.OnHand - onHandBefore - change; remainder != 0 {
+		*l = append(*l, movement{eventID: e.ID, kind: "present", sku: sku.SKU, at: e.Timestamp.Time(), quantity: remainder})
+	}
+}
+
+// loadStockMovements returns the movements of the SKU events, starting from the stock in the tables.
 func loadStockMovements(ctx context.Context, tx pgx.Tx, events []api.Event) (movementList, error) {
 	var skus []string
 	for i := range events {
@@ -84,8 +98,7 @@ func loadStockMovements(ctx context.Context, tx pgx.Tx, events []api.Event) (mov
 	for i := range events {
 		e := &events[i]
 		if s := e.Data.SKU; s != nil {
-			kind := strings.TrimPrefix(string(e.Type), "sku.")
-			movements.add(e, kind, reservationLineKey{sku: s.SKU}, e.Timestamp, s.OnHand-onHand[s.SKU])
+			movements.addStockChange(e, onHand[s.SKU])
 			onHand[s.SKU] = s.OnHand
 		}
 	}
