@@ -31,12 +31,53 @@ func (c *cartSearch) addCandidatesToRejection(rejection *Rejection) {
 	if len(unfilled) == 0 || line == nil && !lacksStock {
 		return
 	}
-	rejection.Shortages, rejection.otherAlternatives = c.shortagesOfCandidates(unfilled, rejection.Shortages)
+	rejection.Shortages, rejection.furtherShortages = c.shortagesOfCandidates(unfilled, rejection.Shortages)
 	if line != nil && lacksStock {
 		closest := c.shortageOf(line, line.Candidates[cartplan.ClosestCandidate(line, &c.supply.Supply)])
 		rejection.SKU = closest.SKU
 		rejection.Requested = closest.Requested
 		rejection.Available = closest.Available
+	}
+}
+
+// markFurtherComponents marks the shortages of each bundle's components except for the first one, so that the bundle's
+// line counts once as missed demand. A component stays unmarked if it represents another line. It skips flexible lines,
+// for which addCandidatesToRejection has replaced the components with the bundle.
+func (c *cartSearch) markFurtherComponents(rejection *Rejection) {
+	if rejection.Code != allocator.CodeInsufficientStock || len(rejection.Shortages) < 2 {
+		return
+	}
+	indexBySKU := make(map[string]int, len(rejection.Shortages))
+	for i, short := range rejection.Shortages {
+		if !rejection.furtherShortages.Has(i) {
+			indexBySKU[string(short.SKU)] = i
+		}
+	}
+	var representsLine allocator.LineSet
+	var shortParts []int
+	for i := range c.lines {
+		if c.lines[i].IsFlexible() {
+			continue
+		}
+		first := -1
+		for sku := range c.supply.PartsOf(c.lines[i].Candidates[0]) {
+			index, isShort := indexBySKU[sku]
+			if !isShort {
+				continue
+			}
+			shortParts = append(shortParts, index)
+			if first < 0 || sku == string(rejection.SKU) { // The SKU that the error names is counted in any case.
+				first = index
+			}
+		}
+		if first >= 0 {
+			representsLine.Add(first)
+		}
+	}
+	for _, index := range shortParts {
+		if !representsLine.Has(index) {
+			rejection.furtherShortages.Add(index)
+		}
 	}
 }
 

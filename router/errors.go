@@ -25,8 +25,8 @@ type Rejection struct {
 
 	// Shortages lists the SKUs of a cart that have too few units, up to allocator.MaxLines.
 	Shortages []allocator.Shortage
-	// otherAlternatives contains the indexes of the Shortages that are not the closest alternative of their line.
-	otherAlternatives allocator.LineSet
+	// furtherShortages contains the indexes of the Shortages whose line is represented by another of its SKUs.
+	furtherShortages allocator.LineSet
 
 	// AnyOf lists the alternative SKUs of a line that none of them could fill.
 	AnyOf            []string
@@ -57,13 +57,13 @@ type Rejection struct {
 func (e *Rejection) Error() string { return "rejected: " + e.Code.String() }
 
 // OtherShortLines iterates over the SKUs of the lines that lack stock, except for SKU. A line with alternatives yields
-// only the one that came closest to filling it.
+// only the one that came closest to filling it, and a bundle yields only its first short component.
 func (e *Rejection) OtherShortLines(yield func(allocator.SKU) bool) {
 	if e.Code != allocator.CodeInsufficientStock {
 		return
 	}
 	for i, short := range e.Shortages {
-		if short.SKU != e.SKU && !e.otherAlternatives.Has(i) && !yield(short.SKU) {
+		if short.SKU != e.SKU && !e.furtherShortages.Has(i) && !yield(short.SKU) {
 			return
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"stockade/router/api"
 )
 
-// TestMissedDemand sends one request, for which cap, scarf and shoe are sold out.
+// TestMissedDemand sends one request, for which all SKUs but mug are sold out. kit is a bundle.
 func TestMissedDemand(t *testing.T) {
 	type counts map[string]int64
 	const cart = `"lines":[{"sku":"cap","quantity":1},{"sku":"mug","quantity":1},{"sku":"shoe","quantity":2}]`
@@ -23,6 +23,15 @@ func TestMissedDemand(t *testing.T) {
 		"an issued token":  {"/v1/tokens", `{"sku":"cap","allow_sold_out":true}`, counts{}, 0},
 		"a cart":           {"/v1/reservations", "{" + cart + "}", counts{"cap": 1, "shoe": 1}, 1},
 		"a batch":          {"/v1/reservations/batch", `{"reservations":[{` + cart + "}]}", counts{"cap": 1, "shoe": 1}, 1},
+		"a bundle":         {"/v1/reservations", `{"sku":"kit","quantity":1}`, counts{"cap": 1}, 1},
+		"a bundle's token": {"/v1/tokens", `{"sku":"kit"}`, counts{"kit": 1}, 0},
+		"a bundle and one of its components": {
+			"/v1/reservations", `{"lines":[{"sku":"kit","quantity":1},{"sku":"shoe","quantity":1}]}`, counts{"cap": 1, "shoe": 1}, 1,
+		},
+		"a bundle and alternatives": {
+			"/v1/reservations", `{"lines":[{"sku":"kit","quantity":1},{"any_of":["sock","tie"],"quantity":1}]}`, counts{"cap": 1, "sock": 1}, 1,
+		},
+		"a bundle as an alternative": {"/v1/reservations", `{"lines":[{"any_of":["kit","tie"],"quantity":1}]}`, counts{"kit": 1}, 1},
 		"alternatives": {
 			"/v1/reservations", `{"lines":[{"any_of":["cap","scarf"],"quantity":1},{"sku":"shoe","quantity":1}]}`,
 			counts{"cap": 1, "shoe": 1}, 1,
@@ -30,9 +39,11 @@ func TestMissedDemand(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t)
-			for _, sku := range []string{"cap", "scarf", "shoe"} {
+			for _, sku := range []string{"cap", "scarf", "shoe", "sock", "tie"} {
 				h.createSKU(sku, 0)
 			}
+			const parts = `[{"sku":"cap","quantity":1},{"sku":"mug","quantity":1},{"sku":"scarf","quantity":1},{"sku":"shoe","quantity":1}]`
+			h.do("PUT", "/v1/skus/kit", `{"components":`+parts+`}`).wantStatus(http.StatusCreated)
 			h.enableAuditLog()
 			h.data.(*portHandler).History = h.admin.(*portHandler).History
 			h.do("POST", c.path, c.body)
