@@ -57,7 +57,8 @@ func (r *core) proposalDeadlines(ctx context.Context, now time.Time, wait time.D
 		return deadline, waitUntil
 	}
 	waitUntil = now.Add(wait)
-	if last := deadlineWithMargin(deadline, now, waitDeadlineMargin); waitUntil.After(last) {
+	// The dispatcher and the connection each keep an eighth of a short timeout. The leader needs the rest of the second half.
+	if last := deadline.Add(-min(waitDeadlineMargin, deadline.Sub(now)/2)); waitUntil.After(last) {
 		waitUntil = last
 	}
 	return deadline, waitUntil
