@@ -156,6 +156,7 @@ func exportSalesReport(c *call, timeRange history.Period) error {
 	c.setWarningHeader(missing)
 	var pause time.Duration
 	err = c.streamWorkbook("Sales", columns, func(table *xlsx.Writer) error {
+		table.SetPeriod(time.Unix(timeRange.From, 0).In(zone), time.Unix(timeRange.To, 0).In(zone))
 		for after := ""; ; {
 			start := time.Now()
 			data, page, err := c.readSalesPage(timeRange, after, exportPageSize)
@@ -217,6 +218,7 @@ func exportSalesHistory(c *call, h *api.History, estimate history.DrawEstimate, 
 	c.setWarningHeader(missing)
 	soldOutAt := api.Time(estimate.SoldOutAt * 1000)
 	return c.streamWorkbook("Sales history", columns, func(table *xlsx.Writer) error {
+		table.SetPeriod(h.Since.Time().In(zone), h.Until.Time().In(zone))
 		for i, r := range h.Data {
 			levels := [...]any{stockCell(r.Available, h.Tracked), r.Reserved, r.Committed, stockCell(r.OnHand, h.Tracked)}
 			if h.Deleted {
@@ -260,6 +262,7 @@ func exportAuditLog(c *call, timeRange history.Period) error {
 		Limit:  exportPageSize,
 	}
 	return c.streamWorkbook("Audit log", columns, func(table *xlsx.Writer) error {
+		table.SetPeriod(time.Unix(timeRange.From, 0).In(zone), time.Unix(timeRange.To, 0).In(zone))
 		var missing history.Completeness
 		for {
 			records, silent := c.History.QueryAuditLog(c.ctx, query)

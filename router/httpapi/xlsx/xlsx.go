@@ -15,6 +15,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/xuri/excelize/v2"
 )
@@ -24,6 +25,9 @@ const MediaType = "application/vnd.openxmlformats-officedocument.spreadsheetml.s
 
 // sheetDirectory is the directory of the sheets in a workbook's archive.
 const sheetDirectory = "xl/worksheets"
+
+// periodSheet is the name of the sheet that SetPeriod adds.
+const periodSheet = "Period"
 
 // Column describes a column of a table.
 type Column struct {
@@ -47,6 +51,8 @@ type Writer struct {
 	sheetCount int
 	rowCount   int // The number of rows in the current sheet.
 	rowXML     []byte
+
+	period []time.Time // The arguments of SetPeriod, or nil.
 }
 
 // styles holds the IDs of a workbook's cell styles.
@@ -88,6 +94,10 @@ func (w *Writer) WriteRow(values ...any) error {
 	return err
 }
 
+// SetPeriod names the period that the table covers. The times get their own sheet after those of the table, because
+// scripts read the table by heading and position. Both times must have the same location.
+func (w *Writer) SetPeriod(since, until time.Time) { w.period = []time.Time{since, until} }
+
 // Close completes the workbook. It does not close the underlying writer.
 func (w *Writer) Close() error {
 	if _, err := w.sheet.Write(w.sheetEnd); err != nil {
@@ -98,7 +108,7 @@ func (w *Writer) Close() error {
 		return err
 	}
 	for _, file := range empty.File {
-		if path.Dir(file.Name) == sheetDirectory {
+		if path.Dir(file.Name) == sheetDirectory && file.Name != sheetPath(w.sheetCount+1) { // The table's sheets are written already.
 			continue
 		}
 		if err := w.archive.Copy(file); err != nil {
@@ -150,10 +160,26 @@ func (w *Writer) emptyWorkbook(sheetCount int) (*zip.Reader, error) {
 		time:    addStyle(excelize.Style{CustomNumFmt: new("yyyy-mm-dd hh:mm:ss")}),
 	}
 	var file bytes.Buffer
-	if err := errors.Join(errors.Join(errs...), w.writeHeadings(book), book.Write(&file)); err != nil {
+	if err := errors.Join(errors.Join(errs...), w.writeHeadings(book), w.writePeriod(book), book.Write(&file)); err != nil {
 		return nil, fmt.Errorf("cannot create the workbook: %w", err)
 	}
 	return zip.NewReader(bytes.NewReader(file.Bytes()), int64(file.Len()))
+}
+
+// writePeriod adds the sheet for the period, if there is one.
+func (w *Writer) writePeriod(book *excelize.File) error {
+	if w.period == nil {
+		return nil
+	}
+	const width = 40 // The headings include the name of a time zone.
+	zone := " (" + w.period[0].Location().String() + ")"
+	_, err := book.NewSheet(periodSheet)
+	return errors.Join(err,
+		book.SetColWidth(periodSheet, "A", "B", width),
+		book.SetSheetRow(periodSheet, "A1", &[]string{"From" + zone, "Until" + zone}),
+		book.SetSheetRow(periodSheet, "A2", &w.period),
+		book.SetCellStyle(periodSheet, "A1", "B1", w.styles.heading),
+		book.SetCellStyle(periodSheet, "A2", "B2", w.styles.time))
 }
 
 // writeHeadings writes the columns and the frozen heading row of a workbook's first sheet.

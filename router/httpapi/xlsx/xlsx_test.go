@@ -2,6 +2,7 @@ package xlsx
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -102,5 +103,35 @@ func TestColumnsAreInAscendingOrder(t *testing.T) {
 	got := regexp.MustCompile(`min="\d+"`).FindAllString(string(w.sheetStart), -1)
 	if want := []string{`min="1"`, `min="2"`, `min="3"`}; !slices.Equal(got, want) {
 		t.Errorf("the columns are %v, want %v", got, want)
+	}
+}
+
+func TestPeriodFollowsTheSheetsOfTheTable(t *testing.T) {
+	var file bytes.Buffer
+	w, err := NewWriter(&file, "Table", []Column{{Heading: "Value"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.maxRows = 2
+	since := time.Date(2027, time.March, 1, 0, 0, 0, 0, time.FixedZone("Asia/Tokyo", 9*60*60))
+	w.SetPeriod(since, since.Add(36*time.Hour))
+	if err := errors.Join(w.WriteRow("a"), w.WriteRow("b"), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	book, err := excelize.OpenReader(&file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got []string
+	for _, sheet := range book.GetSheetList() {
+		rows, _ := book.GetRows(sheet) // An error leaves the rows empty.
+		got = append(got, fmt.Sprint(sheet, rows))
+	}
+	want := []string{
+		"Table[[Value] [a]]", "Table 2[[Value] [b]]",
+		"Period[[From (Asia/Tokyo) Until (Asia/Tokyo)] [2027-03-01 00:00:00 2027-03-02 12:00:00]]",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("the sheets are %q, want %q", got, want)
 	}
 }
