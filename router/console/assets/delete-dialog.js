@@ -16,7 +16,7 @@ export function askToDelete(target, remove) {
     el('small.note', {}, 'A SKU that still can’t be deleted stays paused.'));
   const consent = el('input', {type: 'checkbox'});
   const warning = el('p.notice.warning');
-  const question = el('div', {hidden: true}, warning, el('label.option', {}, consent, ' Delete the sold units too'));
+  const question = el('div.sold-units', {hidden: true}, warning, el('label.option', {}, consent, ' Delete the sold units too'));
 
   // checkSoldUnits shows the units that the deletion would discard. Consent does not carry over to other units.
   async function checkSoldUnits() {

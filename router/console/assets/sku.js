@@ -19,7 +19,7 @@ import {onWall} from './wall.js';
 export function sku(name) {
   const act = buttons();
   const top = hero(el('h1', {}, name), act.element);
-  const lastCount = el('p.note');
+  const lastCount = el('p.note.last-count');
   top.element.append(lastCount);
   const through = curve();
   const shards = bucketsPanel();
