@@ -220,8 +220,7 @@ func (c *walkedCommand) checkValues(t *testing.T) {
 		if f.Value.Type() == "bool" || f.Deprecated != "" {
 			return
 		}
-		_, isPolicyField := policy.ByName[strings.ReplaceAll(f.Name, "-", "_")]
-		isReset := c.resetsPolicy && f.Value.Type() == "string" && (isPolicyField || f.Name == "metadata" || f.Name == "components")
+		isReset := c.isDocumentedReset(f)
 		if _, complaints := parse(f.Name, ""); strings.Contains(complaints, "--"+f.Name) == isReset {
 			t.Errorf("an empty --%s printed %q, want a warning or an error: %v", f.Name, complaints, !isReset)
 		}
@@ -243,6 +242,13 @@ func (c *walkedCommand) checkValues(t *testing.T) {
 	if strings.HasSuffix(c.Use, "SPAN") {
 		c.expectMinutesWarning(t, c.args[:len(c.args)-1])
 	}
+}
+
+// isDocumentedReset reports whether the help or the manual gives a meaning to an empty value of a flag.
+func (c *walkedCommand) isDocumentedReset(f *pflag.Flag) bool {
+	_, isPolicyField := policy.ByName[strings.ReplaceAll(f.Name, "-", "_")]
+	isPolicyText := f.Value.Type() == "string" && (isPolicyField || f.Name == "metadata" || f.Name == "components")
+	return c.resetsPolicy && isPolicyText || f.Name == "zone"
 }
 
 // expectMinutesWarning runs the command with a duration after args, and checks that only 1M causes a warning.

@@ -56,7 +56,7 @@ func TestWarningKeepsStandardErrorParsable(t *testing.T) {
 		t.Errorf("a failure with --json printed %q, want one problem document with the warning", got.Stderr)
 	}
 	// The node fails after it has loaded its settings, because it has no data directory.
-	got = runCLI(t, clitest.WithFreePortFlags("node", "--log-format", "json", "--zone=", "--returns-for", "3M")...)
+	got = runCLI(t, clitest.WithFreePortFlags("node", "--log-format", "json", "--otlp=", "--returns-for", "3M")...)
 	warnings := 0
 	for line := range strings.Lines(got.Stderr) {
 		var record struct{ Level string }
@@ -150,7 +150,7 @@ func TestConfigurationFromPipe(t *testing.T) {
 	fmt.Fprintln(writer, "shards: 5")
 	writer.Close()
 	// The warning reads the file first, for the format of the log.
-	got := runCLI(t, "config", "print", "--zone=", "--config", fmt.Sprintf("/dev/fd/%d", reader.Fd()))
+	got := runCLI(t, "config", "print", "--otlp=", "--config", fmt.Sprintf("/dev/fd/%d", reader.Fd()))
 	if !strings.Contains(got.Stdout, "\nshards: 5\n") {
 		t.Errorf("config print returned %+v, want the setting from the pipe", got)
 	}

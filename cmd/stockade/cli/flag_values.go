@@ -13,7 +13,7 @@ import (
 // This file handles the values of flags that are valid, but that the user probably did not mean.
 
 const (
-	// emptyResetsAnnotation marks a flag whose help documents an empty value.
+	// emptyResetsAnnotation marks a flag whose empty value is a documented reset.
 	emptyResetsAnnotation = "stockade_empty_resets"
 	// selectorAnnotation lists the flags with which a flag must not be empty.
 	selectorAnnotation = "stockade_selector"

@@ -21,6 +21,8 @@ Run "stockade config print --origins" to see the source of each setting.`
 func AddSettingFlags(cmd *cobra.Command, s settings.Scope) {
 	settings.AddFlags(cmd, s)
 	MarkFlagsDestructive(cmd, "insecure", "accept-plain")
+	// An empty zone removes a node's stored zone. The error means that the scope has no such setting.
+	_ = cmd.Flags().SetAnnotation("zone", emptyResetsAnnotation, []string{"true"})
 }
 
 // LoadSettings loads the settings of a scope from all sources, and warns of values that are probably not meant.
