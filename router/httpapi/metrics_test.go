@@ -130,6 +130,28 @@ func TestAbandonedBatchItemIsNoServerError(t *testing.T) {
 	)
 }
 
+// TestAbandonedReadIsAServerErrorOnlyInAnOutage lets the client disconnect before the shard has responded.
+func TestAbandonedReadIsAServerErrorOnlyInAnOutage(t *testing.T) {
+	for _, isOutage := range []bool{false, true} {
+		h := newHarness(t)
+		order := h.do("POST", "/v1/reservations", reserveOneDemo).wantReservation(http.StatusCreated)
+		for _, id := range []shardrpc.NodeID{"n1", "n2", "n3"} {
+			h.shards.SetDown(id, true)
+		}
+		if isOutage {
+			h.do("GET", "/v1/reservations/"+order.ID, "", "X-Timeout-Ms: 20").wantStatus(http.StatusServiceUnavailable)
+		}
+		ctx, disconnect := context.WithCancel(t.Context())
+		disconnect()
+		h.send(newRequest("GET", "/v1/reservations/"+order.ID, "").WithContext(ctx))
+		want := `stockade_http_requests_total{code="client-gone",operation="get_reservation",status="499"} 1`
+		if isOutage {
+			want = `stockade_http_requests_total{code="shard-unavailable",operation="get_reservation",status="503"} 2`
+		}
+		wantMetricLines(t, h, want)
+	}
+}
+
 // TestDurationBucketResolution checks that every duration from 1 ms to 10 s has a nearby bucket bound, because
 // Prometheus interpolates quantiles within a bucket.
 func TestDurationBucketResolution(t *testing.T) {

@@ -129,13 +129,18 @@ func (c *call) finishRequest() {
 	}
 }
 
-// recordedCode returns the code under which the metrics and the sales history count a request or a batch item. An
-// outcome that is unknown because the client disconnected is not a server failure.
+// recordedCode returns the code under which the metrics and the sales history count a request or a batch item. A
+// request that ends because the client disconnected is not a server failure. Impatient clients also disconnect during an
+// outage, so a request that could not reach its shard keeps its code while a shard is failing.
 func (c *call) recordedCode(code string) string {
-	if code == problems.UnknownOutcome && errors.Is(c.head.Context.Err(), context.Canceled) {
-		return codeClientGone
+	isUnreached := code == problems.DeadlineExceeded || code == problems.ShardUnavailable
+	if code != problems.UnknownOutcome && !isUnreached || !errors.Is(c.head.Context.Err(), context.Canceled) {
+		return code
 	}
-	return code
+	if isUnreached && c.Router.HasFailingShard() {
+		return code
+	}
+	return codeClientGone
 }
 
 // finishTrace ends the request's trace span.

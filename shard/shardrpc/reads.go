@@ -211,9 +211,9 @@ func (b *bucketRead) result() (all SKUReadResult) {
 }
 
 // recordReadError updates the directory after a read returned an error. If ctx has ended, the error is not the
-// node's fault, so the node remains the presumed leader.
+// node's fault, so the node remains the presumed leader. A canceled read says nothing about the shard either.
 func (d *Dispatcher) recordReadError(ctx context.Context, shard allocator.ShardID, from NodeID, reason Reason) {
-	if errors.Is(context.Cause(ctx), errLeaderReplaced) {
+	if errors.Is(ctx.Err(), context.Canceled) { // The caller has left, or the leader was replaced.
 		return
 	}
 	if ctx.Err() != nil {

@@ -158,3 +158,25 @@ func TestReadsEndWithTheirContext(t *testing.T) {
 		d.Directory().Close()
 	})
 }
+
+func TestOnlyAnExpiredReadRecordsAnOutage(t *testing.T) {
+	for cause, want := range map[error]Reason{context.Canceled: ReasonNone, context.DeadlineExceeded: ReasonDeadline} {
+		simtime.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+			defer cancel()
+			d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {skus: func(ListSKUsRequest) (ListSKUsResponse, error) {
+				if errors.Is(cause, context.Canceled) {
+					cancel()
+				}
+				<-ctx.Done()
+				return ListSKUsResponse{}, ctx.Err()
+			}}})
+			defer d.Directory().Close()
+			synctest.Wait() // The directory learns the leader in the background.
+			_, err := d.ListSKUs(ctx, ListSKUsRequest{})
+			if got, _ := d.Directory().Outage(0); err == nil || got != want {
+				t.Errorf("after %q, the read returned %v and the outage has the reason %v, want an error and %v", cause, err, got, want)
+			}
+		})
+	}
+}

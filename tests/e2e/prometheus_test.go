@@ -271,8 +271,15 @@ func corruptFile(t *testing.T, path string, offset int64) {
 func (w *monitoredCluster) checkOutageAlerts(t *testing.T) {
 	w.nodes[1].Kill(t)
 	w.nodes[2].Kill(t)
-	w.withFailingRequests(t, func() {
+	impatient := startLoad(fromCallers(16, 0), func(int) error {
+		w.abandonRead(t.Context())
+		return nil
+	})
+	impatient.stopAfter(func() {
 		w.waitForAlert(t, "StockadeShardWithoutLeader", `shard="0"`)
+		w.waitForAlert(t, "StockadeErrorsNow", "")
+	})
+	w.withFailingRequests(t, func() {
 		for _, alert := range []string{"StockadeErrorsNow", "StockadeErrorBudgetBurnsFast", "StockadeErrorBudgetBurnsSlowly"} {
 			w.waitForAlert(t, alert, "")
 		}
@@ -280,6 +287,19 @@ func (w *monitoredCluster) checkOutageAlerts(t *testing.T) {
 	w.nodes[0].Kill(t)
 	w.waitForAlert(t, "StockadeShardWithoutLeader", `shard=""`) // The alert covers all shards.
 	w.waitForAlert(t, "StockadeBackupOld", "")
+}
+
+// abandonRead requests a SKU's availability, and disconnects before the first node would give up.
+func (w *monitoredCluster) abandonRead(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+w.nodes[0].HTTP+"/v1/skus/sale/availability", nil)
+	if err != nil {
+		panic(err) // The URL is invalid.
+	}
+	if resp, err := w.client.Do(r); err == nil {
+		_ = resp.Body.Close() // The metrics record the status.
+	}
 }
 
 // withFailingRequests calls during while it sends reserve requests that the first node cannot serve.
