@@ -185,7 +185,7 @@ func TestBuildTimeline(t *testing.T) {
 		{At: 2000, Held: 6, Sold: 3, Freed: 1, Answers: map[string]int64{}, OnHand: 20, Available: 3, Reserved: 7, Committed: 10},
 		{At: 3000, Held: 3, Answers: map[string]int64{}, OnHand: 20, Available: 0, Reserved: 10, Committed: 10},
 	}
-	got := BuildTimeline(all, now)
+	got := buildTimeline(all, now, stockOrigin{anchor: "0"})
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got the timeline\n%+v\nwant\n%+v", got, want)
 	}
@@ -199,7 +199,8 @@ func TestBuildTimeline(t *testing.T) {
 func TestTimelineExcludesLaterChanges(t *testing.T) {
 	now := api.SKU{Sums: api.Sums{OnHand: 120}, Buckets: []api.Bucket{{Shard: 0, Committed: 1}, {Shard: 1, Committed: 68}}}
 	then := rewindSKU(now, map[string][]Row{"0": {{At: 60, OnHandChange: 100}}, "1": {{At: 60, Reserved: 68, Sold: 68}}})
-	if got := BuildTimeline(map[string][]Row{"0": {{At: 1, Reserved: 1, Sold: 1}}}, &then); got[0].OnHand != 20 || got[0].Available != 19 {
+	got := buildTimeline(map[string][]Row{"0": {{At: 1, Reserved: 1, Sold: 1}}}, &then, stockOrigin{anchor: "0"})
+	if got[0].OnHand != 20 || got[0].Available != 19 {
 		t.Errorf("got the timeline %+v, want 20 units on hand and 19 available", got)
 	}
 }

@@ -151,7 +151,7 @@ func (s *SKUSales) findIntervalsInStock(availableNow int64) []bool {
 
 // addLaterChanges sets laterAvailableChange where findIntervalsInStock needs it. The report's period ends at from.
 func (r *Recorder) addLaterChanges(ctx context.Context, sales []SKUSales, from int64) error {
-	later := Period{from, time.Now().Unix() + 1}
+	later := Period{from, r.Now().Unix() + 1}
 	needed := make(map[string]*SKUSales)
 	for i := range sales {
 		rows := sales[i].IntervalRows

@@ -92,7 +92,8 @@ func (p *shardProgress) skipTo(next events.Position) {
 	*p = shardProgress{Next: next, Covered: p.Covered, Interrupted: true, JoinedAt: p.JoinedAt}
 }
 
-// isCurrent reports whether the node is keeping up with the shard, and therefore covers the present.
+// isCurrent reports whether the node is keeping up with the shard, and therefore covers the present. now is the
+// machine's time, so that an advance of Config.Now does not make a replica seem behind.
 func (p *shardProgress) isCurrent(now time.Time) bool { return now.Sub(p.caughtUpAt) < currentFor }
 
 // progressKey returns the key of a shard's progress in stateBucket. All releases also store the log index alone, under

@@ -93,6 +93,8 @@ type Config struct {
 	MayHaveDraw func(context.Context, allocator.ShardID, allocator.SKU) bool
 	// LogTime returns the current time of the shards, which can lag behind the clock. The default is time.Now.
 	LogTime func() time.Time
+	// Now replaces the machine's clock for rows, audit records, default periods and retention, but not for timeouts.
+	Now func() time.Time
 }
 
 // Cluster contains the parts of the cluster's current configuration that affect the history.
@@ -197,6 +199,18 @@ func NewRecorder(cfg Config) *Recorder {
 	return r
 }
 
+// Now returns the current time of the history. A nil Recorder returns the machine's time.
+func (r *Recorder) Now() time.Time { return r.TimeAt(time.Now()) }
+
+// TimeAt converts a recent time of the machine's clock to the time of the history. See Config.Now.
+func (r *Recorder) TimeAt(machineTime time.Time) time.Time {
+	if r == nil || r.cfg.Now == nil {
+		return machineTime
+	}
+	age := time.Since(machineTime)
+	return r.cfg.Now().Add(-age)
+}
+
 // rowTime returns the start of the row that counts something at the Unix time at. Once there are more than
 // largeCatalogSeriesThreshold series, it rounds down to the minute.
 func rowTime(at int64, series int) int64 {
@@ -221,7 +235,7 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 	hasStartedHandover := false
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	lastFlush := time.Now()
+	lastFlush := r.Now()
 	for running := true; running; {
 		var flushed chan struct{}
 		select {
@@ -242,7 +256,7 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 			r.auditNodeConnectionChanges()
 		}
 		interval := flushInterval * time.Duration(min(6, 1+len(r.unsavedUnitRows)/largeCatalogSeriesThreshold))
-		now := time.Now()
+		now := r.Now()
 		isDue := now.Sub(lastFlush) >= interval || len(r.unsavedUnitRows) >= r.maxUnitRows
 		isHandoverDue := r.isHandoverDue() // The node can then lose its connections at any time.
 		if !running || flushed != nil || isDue || isHandoverDue {
@@ -380,7 +394,7 @@ func (r *Recorder) countShardEvents() {
 			}
 			if page.Next == progress.Next {
 				isCaughtUp = true
-				progress.noteCaughtUp(time.Now())
+				progress.noteCaughtUp(r.Now())
 				break
 			}
 			if page.NotRetained {
@@ -418,10 +432,10 @@ func (r *Recorder) auditNodeConnectionChanges() {
 		wasConnected, known := r.wasNodeConnected[id]
 		r.wasNodeConnected[id] = down.IsZero()
 		isReporter = isReporter && (!down.IsZero() || r.cfg.ProcessName < string(id))
-		n := AuditRecord{Op: opNodeUp, At: time.Now().UnixMilli(), Target: map[string]string{"node": string(id)}}
+		n := AuditRecord{Op: opNodeUp, At: r.Now().UnixMilli(), Target: map[string]string{"node": string(id)}}
 		if !down.IsZero() {
 			n.Op = opNodeDown
-			n.At = down.UnixMilli()
+			n.At = r.TimeAt(down).UnixMilli()
 		}
 		n.ID = n.Op + " " + string(id)
 		if known && wasConnected != r.wasNodeConnected[id] {
@@ -451,10 +465,14 @@ func (r *Recorder) addStockLevelsToRows(ctx context.Context, shard allocator.Sha
 		return // Another node leads the shard.
 	}
 	for i, b := range append([]allocator.BucketReport{*responses[0].Report}, responses[0].ExtraSKUReports...) {
+		row := touched[string(skus[i])]
+		if !b.HasBucket || int64(b.Created/1000) > row.at { // The SKU may have been deleted since the row's last change.
+			continue
+		}
 		now := &ShardStock{Reserved: int64(b.Reserved), Committed: int64(b.Committed)}
 		if b.IsAnchor {
 			now.OnHand = int64(b.NetInflow() - b.ShippedElsewhere - b.NotInWarehouse)
 		}
-		r.unsavedUnitRows[touched[string(skus[i])]].Stock = now
+		r.unsavedUnitRows[row].Stock = now
 	}
 }

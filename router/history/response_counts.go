@@ -23,10 +23,11 @@ const (
 
 var counterSlotSeed = maphash.MakeSeed()
 
-// CountResponse counts a response to a reservation request for a SKU. A nil Recorder does nothing.
+// CountResponse counts a response to a reservation request for a SKU, at a time of the machine's clock. A nil Recorder
+// does nothing.
 func (r *Recorder) CountResponse(sku, code string, at time.Time) {
 	if r != nil {
-		r.responses.increment(sku, code, at.Unix())
+		r.responses.increment(sku, code, r.TimeAt(at).Unix())
 	}
 }
 

@@ -107,7 +107,7 @@ func (c ResponseCounts) plus(more ResponseCounts) ResponseCounts {
 
 // ShardStock contains the stock levels of a SKU in one shard.
 type ShardStock struct {
-	OnHand    int64 `json:"o,omitempty"` // The total of all shards. Only the anchor shard reports it.
+	OnHand    int64 `json:"o,omitempty"` // The total of all shards, which can be negative. Only the anchor shard reports it.
 	Reserved  int64 `json:"h,omitempty"`
 	Committed int64 `json:"s,omitempty"`
 }

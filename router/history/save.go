@@ -63,7 +63,7 @@ func (r *Recorder) yieldDiskSpace() {
 	if r.cfg.Store == nil {
 		return
 	}
-	if err := r.cfg.Store.yieldDiskSpace(time.Now(), r.cfg.DiskBytesForSales); err != nil {
+	if err := r.cfg.Store.yieldDiskSpace(r.Now(), r.cfg.DiskBytesForSales); err != nil {
 		r.cfg.Log.Warn("failed to shrink the sales history, although the disk is almost full", "error", err)
 	}
 }
@@ -73,7 +73,7 @@ func (r *Recorder) continueBuildingTotals() {
 	if !r.isBuildingTotals {
 		return
 	}
-	added, err := r.cfg.Store.buildSomeTotals(time.Now())
+	added, err := r.cfg.Store.buildSomeTotals(r.Now())
 	if err != nil {
 		r.cfg.Log.Warn("failed to add up the sales history; reports stay correct, but are slower", "error", err)
 	}

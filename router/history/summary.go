@@ -44,7 +44,7 @@ func (r *Recorder) QuerySummary(ctx context.Context) (Summary, error) {
 		return Summary{}, ctx.Err()
 	}
 	if start := time.Now(); !start.Before(cached.expiresAt) {
-		summary, err := r.summarize(ctx, summaryPeriod(start))
+		summary, err := r.summarize(ctx, summaryPeriod(r.TimeAt(start)))
 		if err != nil {
 			return Summary{}, err
 		}

@@ -1,7 +1,6 @@
 package history
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -35,8 +34,8 @@ type Timeline struct {
 func (r *Recorder) QueryTimeline(
 	ctx context.Context, query RowQuery, now api.SKU, claimMemory func(totalBytes int64) error,
 ) (Timeline, error) {
-	hasRows := func(_ *api.SKU, rows map[string][]Row) bool { return len(rows) > 0 }
-	timeline, err := r.readTimeline(ctx, query, now, hasRows, claimMemory)
+	always := func(*api.SKU, map[string][]Row) bool { return true }
+	timeline, err := r.readTimeline(ctx, query, now, always, claimMemory)
 	if err != nil {
 		return Timeline{}, err
 	}
@@ -69,7 +68,16 @@ func (r *Recorder) readTimeline(
 	if err := claimMemory(memory); err != nil {
 		return Timeline{}, err
 	}
-	if end := time.Now().Unix() + 1; query.To < end && needsRewind(&now, rows) {
+	if len(rows) == 0 { // A nil Recorder has no rows either.
+		return Timeline{Completeness: missing}, nil
+	}
+	origin, err := r.findStockOrigin(ctx, &query, rows, int64(now.CreatedAt)/1000, claimForResponses)
+	if err != nil {
+		return Timeline{}, err
+	}
+	now.OnHand = signedOnHand(&now.Sums)
+	now.Buckets = withBucketsOfRows(now.Buckets, rows)
+	if end := r.Now().Unix() + 1; query.To < end && needsRewind(&now, rows) {
 		laterQuery := RowQuery{SKU: query.SKU, From: query.To, To: end, Step: day, SkipFlush: query.SkipFlush, SumsOnly: true}
 		later, _, err := r.queryRows(ctx, laterQuery, claimForResponses)
 		if err != nil {
@@ -77,7 +85,7 @@ func (r *Recorder) readTimeline(
 		}
 		now = rewindSKU(now, later)
 	}
-	return Timeline{Rows: BuildTimeline(rows, &now), Completeness: missing, bySource: rows}, nil
+	return Timeline{Rows: buildTimeline(rows, &now, origin), Completeness: missing, bySource: rows}, nil
 }
 
 // countIntervals returns the number of intervals for which any source has a row.
@@ -107,12 +115,10 @@ func rewindSKU(now api.SKU, later map[string][]Row) api.SKU {
 	return now
 }
 
-// BuildTimeline combines the rows of all sources into one time series with stock levels. now is the SKU's state
-// after the last row. The series includes the rows that have only stock movements.
-func BuildTimeline(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
+// buildTimeline combines the rows of all sources into one time series with stock levels. now is the SKU's state
+// after the last row, with the result of signedOnHand. The series includes the rows that have only stock movements.
+func buildTimeline(rows map[string][]Row, now *api.SKU, origin stockOrigin) (data []api.HistoryRow) {
 	byTime := make(map[int64]*api.HistoryRow)
-	onHandChanges := make(map[int64]int64)
-	policyDeltas := make(map[int64]int64)
 	for _, series := range rows {
 		for i := range series {
 			r := &series[i]
@@ -126,44 +132,15 @@ func BuildTimeline(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) 
 			sum.Freed += r.Released
 			sum.Returned += r.Returned
 			sum.MissedDemand += r.MissedDemand()
-			onHandChanges[r.At] += r.OnHandChange
-			policyDeltas[r.At] += r.PolicyDelta
 			for code, n := range r.Responses {
 				sum.Answers[code] += n
 			}
 		}
 	}
-	times := slices.Sorted(maps.Keys(byTime))
-	for _, b := range now.Buckets {
-		series := rows[strconv.Itoa(b.Shard)]
-		s := stockBeforeRows(series, ShardStock{Reserved: b.Reserved, Committed: b.Committed})
-		for _, t := range times {
-			if len(series) > 0 && series[0].At == t {
-				s.applyRow(&series[0])
-				series = series[1:]
-			}
-			sum := byTime[t]
-			sum.Reserved += s.Reserved
-			sum.Committed += s.Committed
-			sum.OnHand = max(sum.OnHand, s.OnHand)
-		}
+	for _, t := range slices.Sorted(maps.Keys(byTime)) {
+		data = append(data, *byTime[t])
 	}
-	// A row without a reading of the stock on hand gets the next row's value, minus the change in between.
-	onHand := now.OnHand + now.Short
-	addedByPolicy := now.BackorderLimit - now.SafetyStock
-	for _, t := range slices.Backward(times) {
-		r := byTime[t]
-		r.OnHand = cmp.Or(r.OnHand, max(0, onHand))
-		r.Available = max(0, r.OnHand+addedByPolicy-r.Reserved-r.Committed)
-		addedByPolicy -= policyDeltas[t]
-		onHand = r.OnHand - onHandChanges[t]
-		if !api.IsTracked(now.Tracked) {
-			r.OnHand = 0
-			r.Available = now.Available
-		}
-		data = append(data, *r)
-	}
-	slices.Reverse(data)
+	addStockLevels(data, rows, now, origin)
 	return data
 }
 
@@ -203,36 +180,4 @@ func SumByInterval(rows []api.HistoryRow, step time.Duration) (sales, stockChang
 		}
 	}
 	return sales, stockChanges
-}
-
-// stockBeforeRows returns a shard's stock before its first row. It takes the first stock reading in the rows, and
-// undoes the changes up to that reading. If no row has a reading, it starts from now, the stock after the last row.
-func stockBeforeRows(series []Row, now ShardStock) ShardStock {
-	var since ShardStock
-	var onHandChange int64
-	for i := range series {
-		since.Reserved += series[i].reservedChange()
-		since.Committed += series[i].committedChange()
-		onHandChange += series[i].OnHandChange
-		if s := series[i].Stock; s != nil {
-			now = *s
-			break
-		}
-	}
-	if now.OnHand != 0 {
-		now.OnHand = max(0, now.OnHand-onHandChange)
-	}
-	return ShardStock{OnHand: now.OnHand, Reserved: max(0, now.Reserved-since.Reserved), Committed: max(0, now.Committed-since.Committed)}
-}
-
-// applyRow updates the stock to the end of a row. An OnHand of zero may mean that the value is unknown.
-func (s *ShardStock) applyRow(r *Row) {
-	if s.OnHand != 0 {
-		s.OnHand = max(0, s.OnHand+r.OnHandChange)
-	}
-	s.Reserved += r.reservedChange()
-	s.Committed += r.committedChange()
-	if read := r.Stock; read != nil {
-		*s = ShardStock{OnHand: cmp.Or(read.OnHand, s.OnHand), Reserved: read.Reserved, Committed: read.Committed}
-	}
 }

@@ -21,7 +21,7 @@ func TestLevelsAtTheEndOfAnInterval(t *testing.T) {
 	} {
 		restockInNextMinute := Row{At: 70, OnHandChange: 100}
 		now := &api.SKU{Sums: api.Sums{OnHand: c.onHand + 100}, Buckets: []api.Bucket{{Committed: c.committed}}}
-		got, stockChanges := SumByInterval(BuildTimeline(map[string][]Row{"0": {sale, c.later, restockInNextMinute}}, now), time.Minute)
+		got, stockChanges := SumByInterval(buildTimeline(map[string][]Row{"0": {sale, c.later, restockInNextMinute}}, now, stockOrigin{anchor: "0"}), time.Minute)
 		if len(got) != 1 || got[0].OnHand != c.onHand || got[0].Committed != c.committed || got[0].Available != c.available {
 			t.Errorf("%s: got %+v, want one row with %d on hand, %d committed and %d available",
 				name, got, c.onHand, c.committed, c.available)

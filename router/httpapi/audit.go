@@ -89,7 +89,7 @@ func (c *call) storeInAuditLog(status int) {
 	}
 	write := c.History.AddAuditRecord(history.AuditRecord{
 		ID:                       c.requestID(),
-		At:                       c.record.startedAt.UnixMilli(),
+		At:                       c.History.TimeAt(c.record.startedAt).UnixMilli(),
 		Op:                       c.operationName(),
 		Target:                   target,
 		Actor:                    c.clientName(),

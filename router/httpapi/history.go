@@ -32,7 +32,7 @@ var autoHistoryRowIntervals = []time.Duration{time.Second, 10 * time.Second, tim
 // parseTimeRange reads the parameters since and until. By default, the range ends now and has the given length. The
 // error includes all validation errors of the request.
 func (c *call) parseTimeRange(defaultLength time.Duration) (s history.Period, err error) {
-	now := api.TimeOf(time.Now().Add(time.Second))
+	now := api.TimeOf(c.History.Now().Add(time.Second))
 	to, from := now, api.Time(0)
 	for name, at := range map[string]*api.Time{"since": &from, "until": &to} {
 		if c.query.Has(name) {

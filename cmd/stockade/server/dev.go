@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"stockade/raftfsm"
 	"stockade/router"
@@ -25,6 +26,14 @@ type DevOptions struct {
 type DevClock interface {
 	raftfsm.Clock
 	router.DevClock
+}
+
+// wallClock returns the function that reads Clock, or nil if there is no such clock.
+func (o *DevOptions) wallClock() func() time.Time {
+	if o.Clock == nil {
+		return nil
+	}
+	return o.Clock.Wall
 }
 
 // Node returns the node that StartNode has started.
