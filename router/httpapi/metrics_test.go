@@ -146,7 +146,7 @@ func TestAbandonedReadIsAServerErrorOnlyInAnOutage(t *testing.T) {
 		h.send(newRequest("GET", "/v1/reservations/"+order.ID, "").WithContext(ctx))
 		want := `stockade_http_requests_total{code="client-gone",operation="get_reservation",status="499"} 1`
 		if isOutage {
-			want = `stockade_http_requests_total{code="shard-unavailable",operation="get_reservation",status="503"} 2`
+			want = `stockade_http_requests_total{code="deadline-exceeded",operation="get_reservation",status="503"} 1`
 		}
 		wantMetricLines(t, h, want)
 	}
