@@ -43,12 +43,12 @@ func (r *Recorder) findStockOrigin(
 // findCreationRow returns stockOrigin.creationRow for the result of a query. createdAt is in Unix seconds.
 func findCreationRow(rows map[string][]Row, query *RowQuery, createdAt int64, now time.Time) int64 {
 	// A row at the start of a minute covers the whole minute if it was compacted, or counted in a large catalog.
-	// Only an earlier SKU can have a row before the creation, so in doubt the row is taken to include the creation.
+	// It is taken to include the creation, unless it is recent and another row proves that there was an earlier SKU.
 	minute := roundDown(createdAt, secondsPerMinute)
 	start := minute
 	if now.Sub(time.Unix(minute, 0)) < secondRowsRetention {
 		for _, series := range rows {
-			if slices.ContainsFunc(series, func(r Row) bool { return r.At != minute && r.At < minute+secondsPerMinute }) {
+			if slices.ContainsFunc(series, func(r Row) bool { return r.At != minute && r.At < createdAt }) {
 				start = createdAt
 			}
 		}

@@ -80,9 +80,9 @@ func TestTimelineShowsOnlyStockThatExisted(t *testing.T) {
 			want: "10/10 500/507",
 		},
 		"a creation within the minute row of a large catalog": {
-			rows: map[string][]Row{"0": {soldAndShipped(60, 1, &ShardStock{OnHand: 500})}},
+			rows: map[string][]Row{"0": {soldAndShipped(60, 1, nil)}, "n1": {rejection(75)}},
 			now:  createdAgain,
-			want: "500/507",
+			want: "500/507 500/507",
 		},
 	} {
 		query := &RowQuery{To: secondsPerHour, Step: c.step}

@@ -129,7 +129,7 @@ export function totals() {
       el('p.note.aside', {}, 'By default, the SKUs with the most missed demand come first. Missed demand counts the cart lines and purchase tokens ' +
         'that were rejected for lack of stock. Visitors who stay in a waiting room or join a waitlist are not counted. ' +
         'If a SKU sold out in a draw, the figure is an estimate of the units that buyers with a later turn missed. ' +
-        '“Rejected: other” counts requests. “Released” counts units that were reserved but not bought. Returns do not reduce “Units sold”. ' +
+        '“Rejected: other” counts requests. “Released” counts units that were reserved but not bought. “Returned or canceled” counts returns, exchanges and canceled paid orders, which do not reduce “Units sold”. ' +
         'Sales of bundles are counted under their components. SKUs without requests, sales or returns are listed only in the report of a limit group.')),
   };
 }
