@@ -207,7 +207,7 @@ plant "tools: an undo reverts a movement that a count has included" router/bulk/
 plant "tools: an import ignores the column happened_at" router/imports/restock.go \
 	'cmp.Or(row.HappenedAt, im.DefaultHappenedAt)' 'cmp.Or(im.DefaultHappenedAt)' "${shelf[@]}"
 plant "tools: an import's preview accepts a count in the future" router/imports/count.go \
-	'im.validateTime("/counted_at", count.CountedAt)' 'im.validateTime("/counted_at", 0)' "${shelf[@]}"
+	'im.validateTime(router.ValidatePastTime, "/counted_at", count.CountedAt)' 'im.validateTime(router.ValidatePastTime, "/counted_at", 0)' "${shelf[@]}"
 plant "tools: the command line does not send the time of a bulk change" cmd/stockade/commands/skucmd/bulk.go \
 	'cli.AddMovementTimeFlag(cmd, &body.HappenedAt,' 'cli.AddMovementTimeFlag(cmd, new(api.Time),' "${shelf[@]}"
 

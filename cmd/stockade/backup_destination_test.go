@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -165,6 +166,7 @@ func TestSecondRecoveryKeepsTheFirst(t *testing.T) {
 	}
 	expectKept := func(stderr string, earlier map[string]string, prefix string) {
 		t.Helper()
+		prefix = regexp.MustCompile(prefix + "[0-9a-f]{8}-").FindString(stderr) // The hash of the lists follows the ID.
 		now := contentsOf(t, out)
 		for name, content := range earlier {
 			if kept, exists := now[prefix+name]; !strings.HasPrefix(name, "kept-") && (!exists || kept != content) {
@@ -193,5 +195,27 @@ func TestSecondRecoveryKeepsTheFirst(t *testing.T) {
 	expectKept(recoverTo(), second, prefix)
 	if _, err := os.Stat(path); err == nil {
 		t.Errorf("%s exists, want no backup beside a list that does not belong to it", path)
+	}
+}
+
+// TestRecoveriesKeepEveryList has lists without a backup of their own, which no backup ID tells apart.
+func TestRecoveriesKeepEveryList(t *testing.T) {
+	dataDir, out := createStoppedNode(t), t.TempDir()
+	path := filepath.Join(out, "recovered.backup")
+	lists := []string{"the orders of n1", "the orders of n2"}
+	for _, list := range lists {
+		for name := range contentsOf(t, out) {
+			if !strings.HasPrefix(name, "kept-") {
+				_ = os.Remove(filepath.Join(out, name)) // A file that remains would fail the test.
+			}
+		}
+		if err := os.WriteFile(path+".orders.jsonl", []byte(list), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		runCLI(t, "cluster", "recover", dataDir, "--to", path, "--give-up")
+	}
+	contents := slices.Collect(maps.Values(contentsOf(t, out)))
+	if !slices.Contains(contents, lists[0]) || !slices.Contains(contents, lists[1]) {
+		t.Errorf("the directory has %q, want both earlier lists to be kept", fileNamesIn(t, out))
 	}
 }

@@ -165,3 +165,25 @@ func TestConcurrentCreationSharesOneCA(t *testing.T) {
 		}
 	}
 }
+
+// TestRenewalKeepsTheMembersCA puts files of another CA into the directory, as after a loss and a renewal of nothing.
+func TestRenewalKeepsTheMembersCA(t *testing.T) {
+	for _, strayFiles := range [][]string{{"ca.key"}, {"ca.key", "ca.crt"}} {
+		dir, stray := createCertsWithout(t), createCertsWithout(t)
+		for _, name := range strayFiles {
+			if err := os.Rename(filepath.Join(stray, name), filepath.Join(dir, name)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		before := contentsOf(t, filepath.Join(dir, "a"))
+		runCLI(t, "certs", "create", dir).ExpectCodeAndStderr(t, exitError, "a CA that is not in")
+		if !maps.Equal(contentsOf(t, filepath.Join(dir, "a")), before) {
+			t.Errorf("with a stray %v, the renewal has changed a member's files, want no change", strayFiles)
+		}
+	}
+}
+
+func TestNewGossipKeyDoesNotReplaceALostFile(t *testing.T) {
+	path := filepath.Join(createCertsWithout(t, "gossip-keys"), "gossip-keys")
+	runCLI(t, "cluster", "keys", "add", "--gossip-key-file", path).ExpectCodeAndStderr(t, exitError, "would separate the members")
+}

@@ -23,7 +23,7 @@ type commandRow struct {
 
 	// Each flag or argument that names a file is in one of these three fields.
 	reads      []string
-	overwrites []string // The command replaces the file, as cp does, because it can be created again.
+	overwrites []string // The command replaces the file, as cp does, unless that is a backup.
 	protects   map[string]outputArgs
 
 	promptArgs []string // The arguments that cause a prompt, if args do not.

@@ -63,6 +63,9 @@ func (c *walkedCommand) checkFiles(t *testing.T) {
 			t.Errorf("%s names a file, so add it to reads, overwrites or protects in the command's row", name)
 		}
 	}
+	for _, name := range c.overwrites {
+		c.checkBackupIsNotReplaced(t, name)
+	}
 	for name, prepare := range c.protects {
 		t.Run(name, func(t *testing.T) {
 			args := slices.Concat(c.words, prepare(t))
@@ -70,11 +73,28 @@ func (c *walkedCommand) checkFiles(t *testing.T) {
 			checkForeignFileSurvives(t, write, "a letter")
 			checkForeignFileSurvives(t, write, string(emptyBackup(t, lostCluster)))
 
-			nodeFile := testfile.Write(t, "node.json", "an identity")
-			if got := write(nodeFile); got.ExitCode != exitError || testfile.Read(t, nodeFile) != "an identity" {
-				t.Errorf("writing to a node's file returned %+v, want a failure that leaves the file in place", got)
+			for _, nodeFile := range []string{testfile.Write(t, "node.json", "an identity"), filepath.Join(createCertsWithout(t), "a", "tls.key")} {
+				before := testfile.Read(t, nodeFile)
+				if got := write(nodeFile); got.ExitCode != exitError || testfile.Read(t, nodeFile) != before {
+					t.Errorf("writing to %s returned %+v, want a failure that leaves the file in place", nodeFile, got)
+				}
 			}
 		})
+	}
+}
+
+// checkBackupIsNotReplaced names a backup in an argument or a flag whose file the command would replace.
+func (c *walkedCommand) checkBackupIsNotReplaced(t *testing.T, parameter string) {
+	t.Helper()
+	content := string(emptyBackup(t, lostCluster))
+	path := testfile.Write(t, "backup.xlsx", content)
+	args := []string{path}
+	if strings.HasPrefix(parameter, "--") {
+		args = slices.Concat(c.args, []string{parameter, path})
+	}
+	got := runCLI(t, slices.Concat(c.words, args, []string{"--ops-url", c.node.URL})...)
+	if got.ExitCode != exitError || !strings.Contains(got.Stderr, "is a backup") || testfile.Read(t, path) != content {
+		t.Errorf("with a backup as %s, the command returned %+v, want a failure that leaves the file in place", parameter, got)
 	}
 }
 

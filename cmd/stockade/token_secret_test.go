@@ -70,6 +70,7 @@ func TestUnprintedSecret(t *testing.T) {
 	}{
 		"another token":                    {command: "change shop --new-secret" + asOps},
 		"another token on a terminal":      {command: "change shop --new-secret" + asOps, isTerminal: true, revealsSecret: true},
+		"another token as JSON":            {command: "change shop --new-secret --json" + asOps},
 		"another admin token":              {command: "create backup --role admin" + asOps},
 		"the own token":                    {command: "change ops --new-secret" + asOps, revealsSecret: true},
 		"the own token as JSON":            {command: "change ops --new-secret --json" + asOps, revealsSecret: true},
@@ -101,6 +102,21 @@ func TestUnprintedSecret(t *testing.T) {
 					name, status, code, got, wantSecret, wantAdvice)
 			}
 		}
+	}
+}
+
+func TestFirstAdminTokenIsNotDiscarded(t *testing.T) {
+	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer null.Close()
+	node := httptest.NewServer(&fakeTokenAPI{changeStatus: http.StatusOK})
+	defer node.Close()
+	stderr := new(errorOutput)
+	code := run(t.Context(), strings.Fields("token create ops --role admin --ops-url "+node.URL), null, stderr)
+	if code != exitError || !strings.Contains(stderr.String(), "nothing was changed") {
+		t.Errorf("the exit code is %d and the error is %q, want a failure before the change", code, stderr.String())
 	}
 }
 

@@ -54,7 +54,7 @@ type Authority struct {
 // ErrNoAuthority means that a directory has no file of a CA and no members, so that CreateAuthority can use it.
 var ErrNoAuthority = errors.New("the directory has no CA")
 
-// ErrNoAuthorityKey means that a directory has members and the certificates that they trust, but not the key of a CA.
+// ErrNoAuthorityKey means that a directory has members and the certificates that they trust, but not the key of a trusted CA.
 var ErrNoAuthorityKey = errors.New("the CA's key is missing")
 
 // wrongMachineAdvice is the next step for an operator who has run a command on the wrong machine.
@@ -76,10 +76,36 @@ func OpenAuthority(dir string) (*Authority, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s must contain a key and its certificate: %w", filepath.Join(a.dir, authorityKeyFile), err)
 	}
-	if own := encodePEM("CERTIFICATE", a.cert.Leaf.Raw); !bytes.Contains(a.trustedPEM, own) { // RotateCA was interrupted
-		return a, a.writeTrustedCAs(append(own, a.trustedPEM...))
+	if err := a.checkMembersAreTrusted(); err != nil {
+		return nil, err
+	}
+	// The key is a stray one, or that of a removed CA, or RotateCA was interrupted. Only a rotation is safe in all cases.
+	if own := encodePEM("CERTIFICATE", a.cert.Leaf.Raw); !bytes.Contains(a.trustedPEM, own) {
+		return nil, fmt.Errorf(`cannot use %s, because %w, and %s belongs to a CA that is not in %s: put the right file back, `+
+			`or rotate the CA, as "stockade certs --help" describes`, a.dir, ErrNoAuthorityKey, authorityKeyFile, trustedCAsFile)
 	}
 	return a, nil
+}
+
+// checkMembersAreTrusted returns an error if a member's certificate is from none of the directory's CAs. Every change
+// copies those CAs to the members, which would then trust neither each other nor their clients.
+func (a *Authority) checkMembersAreTrusted() error {
+	members, err := a.MemberDirs()
+	if err != nil {
+		return err
+	}
+	trusted, err := parseCertificates(a.trustedPEM)
+	if err != nil {
+		return fmt.Errorf("%s in %s: %w", trustedCAsFile, a.dir, err)
+	}
+	for _, dir := range members {
+		own, err := readMemberCertificate(dir) // A damaged certificate can be replaced.
+		if err == nil && !slices.ContainsFunc(trusted, func(ca *x509.Certificate) bool { return own.CheckSignatureFrom(ca) == nil }) {
+			return fmt.Errorf("cannot use %s, because the certificate in %s is from a CA that is not in its %s: "+
+				"copy %[3]s from that subdirectory, or delete the subdirectory if its certificate is not in use", a.dir, dir, trustedCAsFile)
+		}
+	}
+	return nil
 }
 
 // explainMissingKey returns the error for a directory without authorityKeyFile, which depends on its other contents.
@@ -128,6 +154,9 @@ func ReplaceLostAuthority(dir string) error {
 		return err
 	}
 	a := &Authority{dir: filepath.Clean(dir), trustedPEM: files[0]}
+	if err := a.checkMembersAreTrusted(); err != nil {
+		return err
+	}
 	return a.RotateCA()
 }
 
@@ -198,7 +227,11 @@ func (a *Authority) MemberDirs() (dirs []string, err error) {
 	}
 	for _, entry := range entries {
 		dir := filepath.Join(a.dir, entry.Name())
-		if _, err := os.Lstat(filepath.Join(dir, certFile)); err == nil {
+		_, err := os.Lstat(filepath.Join(dir, certFile))
+		if errors.Is(err, fs.ErrPermission) && entry.Name() != "lost+found" {
+			return nil, fmt.Errorf("cannot tell whether %s has a certificate (%w): run the command as the owner of that directory", dir, err)
+		}
+		if err == nil {
 			dirs = append(dirs, dir)
 		}
 	}
@@ -322,4 +355,11 @@ func createCertificate(cert *x509.Certificate, ca *tls.Certificate) (certPEM, ke
 
 func encodePEM(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
+}
+
+// IsCertificateFile reports whether path is a certificate or a key in the directory of a CA or of a member.
+func IsCertificateFile(path string) bool {
+	_, err := os.Stat(filepath.Join(filepath.Dir(path), trustedCAsFile))
+	names := []string{authorityKeyFile, trustedCAsFile, certFile, keyFile, httpCertFile, httpKeyFile}
+	return err == nil && slices.Contains(names, filepath.Base(path))
 }

@@ -28,6 +28,11 @@ func Download(cmd *cobra.Command, r admin.Request, mediaType, file string, check
 	if err != nil {
 		return err
 	}
+	if file != "-" {
+		if err := CheckReplaceable(file); err != nil {
+			return err
+		}
+	}
 	receivedType := ""
 	r.Method = http.MethodGet
 	r.Header = map[string]string{"Accept": mediaType}

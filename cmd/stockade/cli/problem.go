@@ -179,8 +179,8 @@ type localProblem struct {
 }
 
 // EncodeProblem encodes an error as a one-line JSON problem document. If the error came from the API and a retry
-// needs a generated idempotency key, the document includes that key. It also includes the warning of WarnIfUnconfirmed
-// or WarnIfStopFailed.
+// needs a generated idempotency key, the document includes that key. It also includes the warning of WarnIfUnconfirmed,
+// WarnIfStopFailed or WithProblemWarning.
 func EncodeProblem(err error) []byte {
 	var p *admin.Problem
 	var t translatedError
@@ -193,6 +193,8 @@ func EncodeProblem(err error) []byte {
 			appendJSONField(&line, "warning", errUnconfirmed.Error())
 		} else if _, stopFailed := errors.AsType[failedStopError](err); stopFailed {
 			appendJSONField(&line, "warning", problems.SalesMayContinue)
+		} else if warned, hasWarning := errors.AsType[warnedError](err); hasWarning {
+			appendJSONField(&line, "warning", warned.warning)
 		}
 		return line.Bytes()
 	}
@@ -200,6 +202,18 @@ func EncodeProblem(err error) []byte {
 	encoded, _ := json.Marshal(localProblem{"about:blank", "The command failed", err.Error()})
 	return encoded
 }
+
+// warnedError is the result of WithProblemWarning.
+type warnedError struct {
+	error
+	warning string
+}
+
+func (e warnedError) Unwrap() error { return e.error }
+
+// WithProblemWarning returns an error with the same message. With --json, the API's problem document replaces that
+// message, and then gets the warning as a field.
+func WithProblemWarning(err error, warning string) error { return warnedError{err, warning} }
 
 // appendJSONField adds a field to a compact JSON object that is not empty. name and value must be printable ASCII.
 func appendJSONField(object *bytes.Buffer, name, value string) {

@@ -69,7 +69,8 @@ func checkCertificates(o *observations) (found []Finding) {
 // describeCertificateFailure returns the finding for a process with a certificateErr. The finding is only a warning if the
 // failure may concern no client but this machine.
 func (o *observations) describeCertificateFailure(p *processReport) Finding {
-	f := newFinding(LevelProblem, "Copy the "+p.role+"'s current subdirectory from the machine that has ca.key, and check that this machine has the current ca.crt",
+	f := newFinding(LevelProblem, "Copy the "+p.role+"'s current subdirectory from the machine that has ca.key, and check that this machine has the current ca.crt. "+
+		"For a certificate in http.crt, install its root among this machine's CAs",
 		"the certificate of %s %s cannot be verified (%v)", p.role, p.id, p.certificateErr)
 	_, isWrongName := errors.AsType[x509.HostnameError](p.certificateErr)
 	switch {

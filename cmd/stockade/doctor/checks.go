@@ -333,7 +333,8 @@ func checkSalesStopped(o *observations) []Finding {
 	}
 	advice, command := "Resume sales when the reason for the stop is resolved", "stockade cluster resume-sales"
 	if o.cluster.SalesStopped.By == clusterconfig.ChangedByRestore {
-		advice = "Re-enter the orders that the restored backup lacks before you resume sales, or their units can sell twice"
+		advice = "Re-enter the orders that the restored backup lacks before you resume sales, or their units can sell twice. " +
+			`Then run "stockade cluster resume-sales"`
 		command = "stockade reenter BACKUP FILE..."
 	}
 	f := newFinding(levelWarning, advice, "all sales are stopped")

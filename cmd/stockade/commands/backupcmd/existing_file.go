@@ -11,8 +11,6 @@ import (
 
 	"stockade/cmd/stockade/cli"
 	"stockade/raftfsm"
-	"stockade/router/history"
-	"stockade/shard/cluster/clusterconfig"
 )
 
 // This file protects the files at the destinations of "stockade backup" and "stockade cluster recover". A wrong file is
@@ -28,10 +26,8 @@ var errOnlyChecking = errors.New("the file was only a trial")
 // CheckDestination returns an error if a backup must not or cannot be saved at path. It writes and deletes a temporary
 // file, and changes nothing else.
 func CheckDestination(path string) error {
-	if file, err := resolvePath(path); err == nil {
-		if dir := clusterconfig.FindOwningDataDir(file, history.FileName); dir != "" {
-			return fmt.Errorf("%s belongs to the node whose data directory is %s: choose another file", path, dir)
-		}
+	if err := cli.CheckNotNodeFile(path); err != nil {
+		return err
 	}
 	// A full disk has room for an empty file.
 	err := cli.SaveFileAtomically(path, strings.NewReader("trial"), func(string) error { return errOnlyChecking })
@@ -39,19 +35,6 @@ func CheckDestination(path string) error {
 		return nil
 	}
 	return err
-}
-
-// resolvePath returns the absolute path of an existing file, without symbolic links.
-func resolvePath(path string) (string, error) {
-	file, err := filepath.EvalSymlinks(path)
-	if err != nil || filepath.IsAbs(file) {
-		return file, err
-	}
-	workDir, err := os.Getwd()
-	if err == nil {
-		workDir, err = filepath.EvalSymlinks(workDir)
-	}
-	return filepath.Join(workDir, file), err
 }
 
 // HasContent reports whether a file exists and is not empty.
@@ -76,7 +59,7 @@ func ReadHeader(path string) *raftfsm.BackupHeader {
 }
 
 // Keep renames a file to kept-LABEL-NAME, or to kept-NAME if label is empty, and returns the new path. It replaces a
-// file of that name, so that a repeated job does not collect files. It returns "" if path is not a regular file.
+// file of that name, so the label must differ if the content matters. It returns "" if path is not a regular file.
 func Keep(path, label string) (string, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.Mode().IsRegular() {

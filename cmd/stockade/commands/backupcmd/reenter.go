@@ -78,6 +78,9 @@ func (c *reenterCommand) prepare(cmd *cobra.Command, args []string) error {
 	if c.idFile == "" {
 		c.idFile = args[0] + "-ids.jsonl"
 	}
+	if err := cli.CheckReplaceable(c.idFile); err != nil {
+		return err
+	}
 	client, err := cli.NewAdminClient(cmd)
 	if err != nil {
 		return err

@@ -169,6 +169,9 @@ func (b *benchCommand) openReportFiles(cmd *cobra.Command) error {
 		if path == "" {
 			continue
 		}
+		if err := cli.CheckReplaceable(path); err != nil {
+			return err
+		}
 		file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o666)
 		if err != nil {
 			return fmt.Errorf("--%s: %w", f.flag, err)

@@ -5,11 +5,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/cli"
+	"stockade/internal/certs"
 	"stockade/shard/cluster/gossip"
 )
 
@@ -76,6 +79,9 @@ The commands identify each key by a short name that does not reveal the key.`,
 			case err == nil:
 				err = keys.Add(key)
 			case errors.Is(err, fs.ErrNotExist): // This is the first key.
+				if copyPath := findMemberCopy(*path); copyPath != "" {
+					return fmt.Errorf("%s is missing, and a new key would separate the members: copy %s to that path", *path, copyPath)
+				}
 				keys, err = gossip.NewKeys(key)
 			}
 			return save(cmd, keys, err)
@@ -84,6 +90,19 @@ The commands identify each key by a short name that does not reveal the key.`,
 		cli.WithWarning(change("remove", "Remove a key from the accepted keys", (*gossip.Keys).Remove)),
 	)
 	return cmd
+}
+
+// findMemberCopy returns a member's copy of a key file in the directory of a CA, or "" if there is none.
+func findMemberCopy(path string) string {
+	dir := filepath.Dir(path)
+	entries, _ := os.ReadDir(dir) // Saving the keys reports a missing directory.
+	for _, entry := range entries {
+		copyPath := filepath.Join(dir, entry.Name(), filepath.Base(path))
+		if _, err := os.Stat(copyPath); err == nil && certs.IsCertificateFile(filepath.Join(dir, "ca.crt")) {
+			return copyPath
+		}
+	}
+	return ""
 }
 
 // readGossipKeys reads the file that --gossip-key-file names.

@@ -1,8 +1,13 @@
 package clustercmd
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"os"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -27,9 +32,13 @@ func keepEarlierRecovery(cmd *cobra.Command, backupPath string) error {
 	if !slices.ContainsFunc(paths, backupcmd.HasContent) {
 		return nil
 	}
-	label, advice := "", "The next run that finds such files here replaces the kept ones."
+	label, err := labelOfLists(paths[1:])
+	if err != nil {
+		return err
+	}
+	advice := "Delete the kept files if you do not need them."
 	if header := backupcmd.ReadHeader(backupPath); header != nil {
-		label = strconv.FormatUint(header.BackupID, 10)
+		label = strings.TrimSuffix(strconv.FormatUint(header.BackupID, 10)+"-"+label, "-")
 		advice = `If you have restored that backup, give "stockade reenter" the kept file and its lists.`
 	}
 	var kept []string
@@ -46,4 +55,22 @@ func keepEarlierRecovery(cmd *cobra.Command, backupPath string) error {
 		cli.Warn(cmd, "%s or its lists already existed, and were renamed with a prefix, as in %s. %s", backupPath, kept[0], advice)
 	}
 	return nil
+}
+
+// labelOfLists returns a short hash of some lists, or "" if they are empty. Recoveries from several nodes can copy the same
+// backup, and list other orders, so the backup's ID alone would let one kept set replace another.
+func labelOfLists(paths []string) (string, error) {
+	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !backupcmd.HasContent(path) })
+	if len(paths) == 0 {
+		return "", nil
+	}
+	digest := sha256.New()
+	for _, path := range paths {
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return "", fmt.Errorf("cannot keep the existing %s (move it, or choose another file): %w", path, err)
+		}
+		digest.Write(content)
+	}
+	return hex.EncodeToString(digest.Sum(nil)[:4]), nil
 }

@@ -57,7 +57,8 @@ are no longer retained by then, the command reports the gap, forwards the remain
 events, and then forwards a snapshot of the current state.
 
 A destination belongs to one cluster, and follows it through a restore. If --target
-is an unrelated cluster, the command forwards nothing, and logs how to proceed.
+is another cluster that was never restored, the command forwards nothing, and logs
+how to proceed. It accepts any restored cluster.
 
 You can run several processes for the same destination. One forwards the events,
 and another takes over if that process exits.

@@ -71,6 +71,8 @@ func mayBeSecret(name, text string) bool {
 		return text != "" && !strings.HasPrefix(text, "@")
 	case "to":
 		return strings.Contains(text, "://") // Any part of a URL can be a secret.
+	case "ops-url":
+		return strings.Contains(text, "@") // A URL has a user.
 	case "otlp":
 		return strings.ContainsAny(text, "@?") // The URL has a user or a query.
 	}

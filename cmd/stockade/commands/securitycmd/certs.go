@@ -101,7 +101,7 @@ func addAuthority(dir string, warnings io.Writer) error {
 	if err := certs.ReplaceLostAuthority(dir); err != nil {
 		return err
 	}
-	fmt.Fprintf(warnings, "Warning: %s had no ca.key, so the new CA replaces a lost key. "+
+	fmt.Fprintf(warnings, "Warning: %s had no ca.key of a trusted CA, so the new CA replaces a lost key. "+
 		"Continue only if this directory has the subdirectories of all nodes and routers.\n", dir)
 	return nil
 }

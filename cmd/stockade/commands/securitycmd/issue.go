@@ -54,7 +54,7 @@ func createCertsAndGossipKeys(cmd *cobra.Command, dir string, members []certs.Me
 	}
 	if len(dirs) == 0 {
 		fmt.Fprintf(warnings, "Warning: nothing was renewed, because %s has no certificate of a node or a router. "+
-			"To renew certificates, check the path and the machine. For a new cluster, pass the names of its nodes.\n", dir)
+			"It now has a CA that no running process trusts. To renew certificates, check the path and the machine. For a new cluster, pass the names of its nodes.\n", dir)
 	}
 	for _, memberDir := range dirs {
 		if err := writeMemberGossipKeys(memberDir, keys, warnings); err != nil {

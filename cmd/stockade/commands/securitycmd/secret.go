@@ -38,6 +38,9 @@ func registerAndPrintSecret(cmd *cobra.Command, request admin.Request, token cre
 	if err != nil {
 		return err
 	}
+	if isOnlyCredential && isNullDevice(cmd.OutOrStdout()) {
+		return errors.New("nothing was changed, because the output is discarded, and you would need the new token to log in: redirect the output to a file")
+	}
 	if file := regularFileOf(cmd.OutOrStdout()); file != nil {
 		if err := file.Chmod(0o600); err != nil {
 			return fmt.Errorf("nothing was changed, because the output file cannot be made private (%w): redirect the output to a file that you own", err)
@@ -105,6 +108,17 @@ func regularFileOf(out io.Writer) *os.File {
 	return nil
 }
 
+// isNullDevice reports whether out is /dev/null. Go also opens that device in place of a closed standard output.
+func isNullDevice(out io.Writer) bool {
+	file, isFile := out.(*os.File)
+	if !isFile {
+		return false
+	}
+	info, err := file.Stat()
+	null, nullErr := os.Stat(os.DevNull)
+	return err == nil && nullErr == nil && os.SameFile(info, null)
+}
+
 // mayHaveBeenApplied reports whether the outcome of a failed request is unknown.
 func mayHaveBeenApplied(err error) bool {
 	if problem, isProblem := errors.AsType[*admin.Problem](err); isProblem {
@@ -142,5 +156,6 @@ func (t *createdToken) explainUnprinted(state string, cause error, reveal bool) 
 		// The failure is not wrapped, because --json would then print the API's problem document without the secret.
 		return errors.New(failure.Error() + "; save the token now: " + t.Secret)
 	}
-	return fmt.Errorf(`%w; to get another secret, run "stockade token change %s --new-secret"`, failure, t.Name)
+	advice := fmt.Sprintf(`to get another secret, run "stockade token change %s --new-secret"`, t.Name)
+	return cli.WithProblemWarning(fmt.Errorf("%w; %s", failure, advice), "the new secret "+state+"; "+advice)
 }
