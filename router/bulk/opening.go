@@ -21,6 +21,15 @@ func (a *Action) MayAdmitBuyers() bool {
 	return a.resumes() || setsAny(a.Rules, "sale_starts_at", "draw_seconds", "sale_ends_at", "require_token")
 }
 
+// OnlyClosesSales reports whether the action ends or postpones sales at the given time, and does nothing else that can admit
+// buyers. Such a change is urgent, and needs no check.
+func (a *Action) OnlyClosesSales(now api.Time) bool {
+	var rules api.PolicyRequest
+	_ = json.Unmarshal([]byte(a.Rules), &rules) // The rules are valid or empty.
+	ends := rules.SaleEndsAt != 0 && rules.SaleEndsAt <= now
+	return ends || rules.SaleStartsAt > now && !setsAny(a.Rules, "draw_seconds", "require_token")
+}
+
 // UndoMayAdmitBuyers is MayAdmitBuyers for the undo of the action.
 func (a *Action) UndoMayAdmitBuyers() bool {
 	if a.Paused != nil {

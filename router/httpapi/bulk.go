@@ -121,6 +121,9 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	if change.StoredAction() == nil {
 		countsErr = bulk.CheckCounts(c.ctx, c.Router, detail.Action, skus, &progress.Result)
 	}
+	if last := progress.Result.LastCount; progress.Result.IncludedInCount > 0 {
+		progress.AddWarning(last.SKU + ": " + warnings.IncludedInCount(body.HappenedAt, last.CountedAt, time.UTC))
+	}
 	if body.Delete && change.StoredAction() == nil {
 		err := bulk.CheckUnshippedUnits(c.ctx, c.Router, skus, c.boolParam("dry_run"), progress)
 		if err != nil && c.boolParam("dry_run") {
@@ -152,7 +155,10 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	if err := change.Apply(ctx, body, skus, progress); err != nil {
 		return nil, err
 	}
-	progress.AddWarning(warnings.Join(openingWarning, c.selectionWarning(body, skus)))
+	progress.AddWarning(openingWarning)
+	if progress.Result.Retryable == 0 { // Further reads would only delay the retry, which reports the selection.
+		progress.AddWarning(c.selectionWarning(body, skus))
+	}
 	result := progress.Finish()
 	c.warnIfNotAllPaused(result)
 	return result, nil

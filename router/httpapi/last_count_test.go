@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -39,7 +40,7 @@ func TestDeliveryWithOnlyADate(t *testing.T) {
 		onHand int64
 		text   string // The rejection or the warning.
 	}{
-		{"2026-09-21", 30, "the count of 2026-09-22 00:30:00 CEST already includes this movement of 2026-09-21 00:00:00 CEST. If"},
+		{"2026-09-21", 30, "the count of 2026-09-22 00:30:00 CEST already includes this movement of 2026-09-21. If it"},
 		{"2026-09-22", 30, "was counted on that day, at 2026-09-22 00:30:00 CEST"},
 		{"2026-09-22 00:00:00", 30, "Midnight may stand for a missing time of day"},
 		{"2026-09-22 14:00", 50, ""},
@@ -72,7 +73,7 @@ func TestDeliveryOfToday(t *testing.T) {
 	h.wantMugsOnHand("after the undo", 10)
 }
 
-func TestSingleMovementWarnsIfCountIncludesIt(t *testing.T) {
+func TestMovementWarnsIfCountIncludesIt(t *testing.T) {
 	h, countedAt := newHarnessWithOldCount(t)
 	for path, fields := range map[string]string{"restock": `"quantity":1`, "adjust": `"delta":-1,"reason":"lost"`} {
 		move := func(at api.Time) string {
@@ -82,6 +83,8 @@ func TestSingleMovementWarnsIfCountIncludesIt(t *testing.T) {
 		h.wantWarning(path, move(countedAt-60_000), "count of 2026-09-21 22:30:00 UTC already includes this movement of 2026-09-21 22:29:00 UTC")
 		h.wantWarning("a later "+path, move(countedAt+60_000), "")
 	}
+	change := h.postBulk("", `{"all":true,"delta":1,"happened_at":"`+countedAt.String()+`"}`, "Idempotency-Key: k")
+	h.wantWarning("a bulk change", change.Warning, "mug: The stock on hand does not change")
 }
 
 func TestBulkDeletionNamesUnshippedUnits(t *testing.T) {
@@ -102,4 +105,17 @@ func TestBulkDeletionNamesUnshippedUnits(t *testing.T) {
 	if result.UnshippedUnits != 4 || !strings.Contains(result.Warning, "(mug)") || result.Refused != 2 {
 		t.Errorf("the deletion returned %+v, want the 4 units of mug, and two rejections", result)
 	}
+}
+
+func TestImportCountsTheSKUsOfOmittedWarnings(t *testing.T) {
+	h := newHarness(t)
+	file := "sku,quantity,happened_at\n"
+	for i := range 24 { // Two SKUs share each of 12 dates, and a summary lists 2 texts.
+		sku := fmt.Sprint("part-", i)
+		h.createSKU(sku, 1)
+		h.do("POST", "/v1/skus/"+sku+"/count", `{"counted":1,"counted_at":"`+h.fromNow(0)+`"}`, "Idempotency-Key: k").wantStatus(http.StatusOK)
+		file += fmt.Sprintf("%s,1,2026-09-%02d\n", sku, 1+i/2)
+	}
+	listed := h.importFile("delivery=DN-1&time_zone=UTC", file).Warnings
+	h.wantWarning("the import", listed[len(listed)-1].Detail, "Further SKUs with this warning: 20.")
 }

@@ -49,7 +49,7 @@ func (c *call) addOpeningWarnings(progress *bulk.Progress, action bulk.Action, s
 // bulkOpeningWarning returns the warning for a bulk change that is about to admit waiting buyers. It returns "" if the SKUs
 // cannot be read.
 func (c *call) bulkOpeningWarning(action bulk.Action, skus []string) string {
-	if !action.MayAdmitBuyers() {
+	if !action.MayAdmitBuyers() || action.OnlyClosesSales(api.TimeOf(c.Router.LogTime())) {
 		return ""
 	}
 	check, _ := bulk.CheckOpening(c.ctx, c.Router, action, skus)

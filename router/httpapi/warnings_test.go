@@ -136,7 +136,7 @@ func importWarning(s api.ImportSummary, code string) string {
 }
 
 func TestEveryRouteWarnsOfReopening(t *testing.T) {
-	const reopens = "reopens the ended sale of 10 units of 1 SKU (mug)"
+	const reopens = "reopens the ended sale, and offers 10 units of 1 SKU (mug)"
 	for route, set := range policyWrites {
 		h := newHarness(t)
 		h.wantWarning(route+" of an open sale", set(h, "sale_ends_at", h.fromNow(time.Hour)), "")
@@ -151,7 +151,7 @@ func TestEveryRouteWarnsOfReopening(t *testing.T) {
 
 	h.do("PUT", "/v1/skus/kit", `{"components":[{"sku":"mug","quantity":1}]}`).wantStatus(http.StatusCreated)
 	h.endSale("kit")
-	h.wantWarning("a bundle", h.do("PATCH", "/v1/skus/kit", `{"sale_ends_at":null}`).warning(), "reopens the ended sale of 1 SKU (kit)")
+	h.wantWarning("a bundle", h.do("PATCH", "/v1/skus/kit", `{"sale_ends_at":null}`).warning(), "reopens the ended sale, and offers 1 SKU (kit)")
 }
 
 func TestEveryRouteWarnsOfPastStart(t *testing.T) {
@@ -161,6 +161,9 @@ func TestEveryRouteWarnsOfPastStart(t *testing.T) {
 			continue
 		}
 		h := newHarness(t)
+		h.wantWarning(route+" of an open sale", set(h, "sale_starts_at", h.fromNow(-3*year)), "")
+		h.do("POST", "/v1/skus/mug/pause", "").wantStatus(http.StatusOK)
+		h.wantWarning(route+" of a paused sale", set(h, "sale_starts_at", h.fromNow(-2*year)), "start time is in the past")
 		h.wantWarning("a future start", policyWrites["PATCH"](h, "sale_starts_at", h.fromNow(time.Hour)), "")
 		h.wantWarning(route, set(h, "sale_starts_at", h.fromNow(-year)), "on sale ahead of schedule")
 	}
@@ -170,11 +173,11 @@ func TestEveryRouteWarnsOfPastStart(t *testing.T) {
 	create := func(sku, start string) string {
 		return h.do("PUT", "/v1/skus/"+sku, `{"on_hand":3,"sale_starts_at":"`+start+`"}`).warning()
 	}
-	h.wantWarning("a new SKU", create("old", past), "creates 3 units of 1 SKU (old) with a start time in the past")
+	h.wantWarning("a new SKU", create("old", past), "is in the past, so it does not keep buyers from reserving 3 units of 1 SKU (old)")
 	h.wantWarning("a new SKU that starts now", create("new", h.fromNow(0)), "")
 	h.wantWarning("an unchanged start", h.do("PUT", "/v1/skus/old", `{"low_at":1,"sale_starts_at":"`+past+`"}`).warning(), "")
 	imported := h.importFile("", "sku,on_hand,sale_starts_at\nrow,4,"+past+"\n")
-	h.wantWarning("a new row", importWarning(imported, api.ImportWarningAdmitsWaitingBuyers), "creates 4 units of 1 SKU (row)")
+	h.wantWarning("a new row", importWarning(imported, api.ImportWarningAdmitsWaitingBuyers), "reserving 4 units of 1 SKU (row)")
 
 	export := string(h.do("GET", "/v1/skus?prefix=old", "", "Accept: text/csv").wantStatus(http.StatusOK).body)
 	copied := newHarness(t).importFile("", export)

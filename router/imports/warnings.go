@@ -15,7 +15,13 @@ import (
 )
 
 // maxWarningsPerCode is the number of different warnings with one code that a summary lists.
-const maxWarningsPerCode = 10
+// maxListedWarnings returns how many different texts with a code a summary lists.
+func maxListedWarnings(code string) int {
+	if code == api.ImportWarningIncludedInCount { // The texts differ only in their times, and correct files have many.
+		return 2
+	}
+	return 10
+}
 
 // addWarnings gives each planned step its first warning, and checks whether the step admits waiting buyers.
 func (im *Import) addWarnings(ctx context.Context) {
@@ -138,9 +144,15 @@ func (im *Import) summarizeWarnings(s *api.ImportSummary, resultOf ResultFunc) {
 				continue
 			}
 			countByCode[warning.Code]++
-			if countByCode[warning.Code] <= maxWarningsPerCode {
+			if countByCode[warning.Code] <= maxListedWarnings(warning.Code) {
 				s.Warnings = append(s.Warnings, *warning)
 			}
+		}
+	}
+	omittedByCode := make(map[string]int)
+	for warning, skus := range skusByWarning {
+		if !slices.Contains(s.Warnings, warning) {
+			omittedByCode[warning.Code] += len(skus)
 		}
 	}
 	for i := range slices.Backward(s.Warnings) { // The last warning with each code says how many are not listed.
@@ -148,10 +160,10 @@ func (im *Import) summarizeWarnings(s *api.ImportSummary, resultOf ResultFunc) {
 		if slices.Contains(codesThatListSKUs, warning.Code) {
 			warning.Detail = formatAffectedSKUs(skusByWarning[*warning]) + ": " + warning.Detail
 		}
-		if omitted := countByCode[warning.Code] - maxWarningsPerCode; omitted > 0 {
+		if omitted := omittedByCode[warning.Code]; omitted > 0 {
 			warning.Detail += fmt.Sprintf(" Further SKUs with this warning: %d.", omitted)
 		}
-		delete(countByCode, warning.Code)
+		delete(omittedByCode, warning.Code)
 	}
 	s.Reading.Parts = slices.Clone(s.Reading.Parts)
 	for _, doubt := range im.File.Doubts {

@@ -49,7 +49,7 @@ const (
 	InterruptedDraw         // Sales resume after turns have passed, or an ended sale with a draw reopens.
 	InterruptedBundle       // A bundle is resumed or reopened after turns have passed in the draw of a component.
 	Reopens                 // An ended sale without a draw reopens at once.
-	StartsInPast            // A new SKU has a start in the past.
+	StartsInPast            // A new or a paused SKU gets a start in the past.
 	SkipsWaitingRoom        // Reservations no longer need a purchase token.
 	causeCount
 )
@@ -116,6 +116,8 @@ func checkSchedule(before, after *Sale, now api.Time) Cause {
 		return Reopens
 	case buyersWait && after.DrawSeconds != 0 && resumes(before, after):
 		return InterruptedDraw
+	case before.Paused && after.SaleStartsAt != before.SaleStartsAt && IsStartInPast(after.SaleStartsAt, now):
+		return StartsInPast
 	}
 	return None
 }

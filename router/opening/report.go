@@ -20,9 +20,9 @@ var warningFormats = [causeCount]string{
 		"the fastest win. A start time in the future begins a new draw.",
 	InterruptedBundle: "This change puts %s back on sale for all buyers whose turns have passed in the draw of a " +
 		"component, so the fastest win. For a new draw, first give the components a start time in the future.",
-	Reopens: "This change reopens the ended sale of %s for all buyers at once, without a draw. " +
+	Reopens: "This change reopens the ended sale, and offers %s to all buyers at once. " +
 		"To reopen it later or with a draw, set a start time in the future.",
-	StartsInPast: "This change creates %s with a start time in the past, so the sale opens immediately. " +
+	StartsInPast: "The new start time is in the past, so it does not keep buyers from reserving %s. " +
 		"If the date is wrong, set a start time in the future.",
 	SkipsWaitingRoom: "This change lets buyers reserve %s without a purchase token, so they can bypass your waiting room.",
 }

@@ -20,13 +20,18 @@ func IncludedInCount(happenedAt, countedAt api.Time, zone *time.Location) string
 		return ""
 	}
 	const layout = "The stock on hand does not change, because the count of %s already includes this movement of %s. %s"
-	advice := "If the movement came after that count, "
+	// Entering the movement again would return or cancel further units of an order.
+	advice := "If it came after that count, correct its time. If it is already recorded, adjust the stock by its units, or count again."
 	moved, counted := happenedAt.Time().In(zone), countedAt.Time().In(zone)
-	if moved.Format(time.DateTime) == counted.Format(time.DateOnly)+" 00:00:00" {
+	movedText := FormatTime(happenedAt, zone)
+	switch {
+	case moved.Format(time.TimeOnly) != "00:00:00":
+	case moved.Format(time.DateOnly) == counted.Format(time.DateOnly):
 		advice = "Midnight may stand for a missing time of day. " + advice
+	default: // The movement probably has only a date, and its time of day cannot matter.
+		movedText = moved.Format(time.DateOnly)
 	}
-	advice += "enter it again with the right time, and with a new reference or idempotency key."
-	return fmt.Sprintf(layout, FormatTime(countedAt, zone), FormatTime(happenedAt, zone), advice)
+	return fmt.Sprintf(layout, FormatTime(countedAt, zone), movedText, advice)
 }
 
 // UnshippedUnitsOfDeleted returns the warning for the deletion of SKUs that have sold units in the warehouse.

@@ -174,18 +174,18 @@ func (b *browser) checkReopeningAfterCallOff() {
 	b.clickButton("Edit policy")
 	b.fill("dialog [name=sale_ends_at]", "2099-01-05T20:00")
 	b.clickButton("Save")
-	b.waitForText("reopens the ended sale of")
+	b.waitForText("reopens the ended sale")
 	b.clickButton("Cancel")
 	b.expectRacerStatus("ended")
 	b.clickButton("Cancel")
 
 	b.visit("/#/skus?search=racer", `document.querySelectorAll('.names tbody tr').length === 2`)
-	b.callAPI("PATCH", b.adminURL+racerPath+"-2", `{"draw_seconds":null}`, nil) // The server would warn about the draw.
+	b.callAPI("PATCH", b.adminURL+racerPath+"-2", `{"draw_seconds":null}`, nil) // A draw has another warning.
 	b.selectShownSKUs()
 	b.chooseFromMenu(".chosen", "Set end")
 	b.click("dialog [name=none]")
 	b.clickButton("Save")
-	b.waitForText("reopens the ended sale of 2 SKUs at once")
+	b.waitForText("2 SKUs (racer, racer-2) to all buyers at once")
 	b.clickButton("Admit buyers")
 	b.waitForMessage("no end time")
 	b.expectRacerStatus("on_sale")

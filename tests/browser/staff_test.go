@@ -56,6 +56,16 @@ func (b *browser) checkRepeatedDeliveryNote() {
 	b.clickButton("Cancel")
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-77", "sku,quantity\nshirt,5\n", nil)
 	b.expectStock("shirt", "15 0 15")
+
+	b.callAPI("PUT", b.adminURL+"/v1/skus/shirt-xl", `{"on_hand":0}`, nil)
+	b.visit("/#/skus?search=shirt", skuListReady+` && document.querySelectorAll('.names tbody tr').length === 2`)
+	b.selectShownSKUs()
+	restock("DN-77")
+	b.clickButton("Add only to 1 other SKU")
+	b.waitForMessage("Added 5 units to shirt-xl.")
+	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-77", "sku,quantity\nshirt-xl,5\n", nil)
+	b.expectStock("shirt", "15 0 15")
+	b.expectStock("shirt-xl", "5 0 5")
 }
 
 func (b *browser) checkBundleAndPreorder() {

@@ -94,11 +94,10 @@ func ShowBulkProblems(w io.Writer, r *api.BulkResult) {
 
 // ShowEffectOfCounts prints how the inventory counts of the SKUs affect a bulk change of their stock.
 func ShowEffectOfCounts(w io.Writer, r *api.BulkResult, happenedAt api.Time) {
-	text := DescribeLastCount(r.LastCount, happenedAt)
-	if text != "" && r.RecentCounts == nil { // A recent count has a warning instead.
-		fmt.Fprintln(w, text)
+	if r.LastCount != nil && happenedAt == 0 && r.RecentCounts == nil { // A recent count has a warning instead.
+		fmt.Fprintln(w, DescribeLastCount(r.LastCount))
 	}
-	if r.IncludedInCount > 1 || r.IncludedInCount == 1 && text == "" {
+	if r.IncludedInCount > 0 {
 		fmt.Fprintf(w, "The stock on hand of %s does not change, because a count after --happened-at already includes these units.\n",
 			wording.Count(r.IncludedInCount, "SKU"))
 	}

@@ -15,6 +15,8 @@ type ChangeCheck struct {
 	Warning     string `json:"warning"`
 	Divergence  string `json:"divergence"`
 	OldWaitlist string `json:"old_waitlist"`
+	// IncludedInCount is the command's own warning about an order's movement. The response to an action has none.
+	IncludedInCount string `json:"-"`
 }
 
 // CheckOpening sends a check or a dry run, and returns its warnings. Call it before the change. A failed check never
@@ -33,7 +35,7 @@ func CheckOpening(cmd *cobra.Command, request admin.Request) ChangeCheck {
 
 // Warnings returns all warnings of the check.
 func (c ChangeCheck) Warnings() ChangeWarning {
-	return NewChangeWarning(c.Warning, c.Divergence, c.OldWaitlist)
+	return NewChangeWarning(c.Warning, c.Divergence, c.OldWaitlist, c.IncludedInCount)
 }
 
 // WarningAfter returns the warnings for a change that has been sent. The response repeats the check's main warning, unless

@@ -46,6 +46,9 @@ func (f *timeFlag) Set(text string) error {
 		return errors.New(`must be a time such as 2026-11-27T18:00:00+01:00, or "now"`)
 	}
 	*f.at = api.TimeOf(at)
+	if *f.at == 0 { // Zero would mean that the flag was omitted.
+		return errors.New("must be a time after the start of 1970")
+	}
 	return nil
 }
 

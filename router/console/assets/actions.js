@@ -59,7 +59,7 @@ export const pendingShards = (/** @type {number[]} */ shards) => `${shards.lengt
 // happen to the rejected SKUs. retryUndo is set for the result of an undo that can be continued, and isPause for that of a pause.
 // wasWarned says that the user has confirmed the server's warning before the change.
 export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, {wereSelected = false, missed = 'changed', retryUndo = null, isPause = false, wasWarned = false} = {}) {
-  const warning = wasWarned && r.total ? null : r.warning;
+  const warning = (wasWarned && r.total) || r.included_in_count ? null : r.warning; // The dialogs explain a count in local time.
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
   const isListed = !dispatchEvent(new CustomEvent('changed', {detail: r, cancelable: true}));
   const [was, is] = r.refused === 1 ? ['was', 'is'] : ['were', 'are'];
@@ -72,7 +72,7 @@ export function tell(/** @type {object} */ r, /** @type {string | Function} */ d
     r.changed && (r.note ?? describeServedFirst(r)), describeShortfall(r), describeUntimedCounts(r), r.pending_shards && pendingShards(r.pending_shards), warning || (!r.total && 'No SKUs selected.'),
   ];
   const message = said.filter(Boolean).join(' ');
-  const undoChange = r.id && r.changed ? () => undo(r.id, said[0]) : null;
+  const undoChange = r.id && r.changed > (r.included_in_count ?? 0) ? () => undo(r.id, said[0]) : null; // An undo skips what a count includes.
   if (retryUndo) say(message, true, retryUndo, RETRY_UNDO);
   else if (isPause && (r.retryable || r.pending_shards)) say(withSalesWarning(message), true, undoChange);
   else say(message, r.refused > 0 || r.shortfall > 0 || r.untimed_counts > 0 || Boolean(warning), undoChange);
@@ -135,6 +135,7 @@ function restock(whole) {
   // Units usually arrive for some sizes, and adding them to the others would oversell those.
   const target = withSKUChoice(whole, 'SKUs to restock', {only: isTracked, isChecked: false});
   const key = newKey();
+  let bulkTarget = target; // After an import, only the remaining SKUs get a bulk change.
   let confirmedLoss; // A retry is not checked again, because the first attempt may have removed the units.
   const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one) && usesFormat6()}), ` ${ALLOW_SHORTFALL}`,
     el('small.note', {}, 'The sale then stops, and the excess is recorded as a shortfall. Incoming stock covers the shortfall first.'));
@@ -188,10 +189,14 @@ function restock(whole) {
       const describe = (skus, changed) => `${action} ${changed > 1 ? 'each of ' : ''}${skus}. ${counts}`.trim();
       // Once a bulk change has been sent, only its key makes a retry safe.
       const isDelivery = n > 0 && reference.trim() && target.select.skus && sentSelection === undefined;
-      const imported = isDelivery && await importDelivery({skus: target.select.skus, quantity: n, reference: reference.trim(), ...movement});
-      if (imported) return reportChange(target, act, describe).onDone(imported);
+      if (isDelivery) {
+        const {result, remaining} = await importDelivery({skus: target.select.skus, quantity: n, reference: reference.trim(), ...movement});
+        if (result) reportChange(target, act, describe).onDone(result);
+        if (remaining.length === 0) return;
+        bulkTarget = {...target, select: {skus: remaining}};
+      }
       sentSelection = selection;
-      const {ended} = await change(target, act, describe, key);
+      const {ended} = await change(bulkTarget, act, describe, key);
       if (!await ended) throw new Error(LOST_RESTOCK);
     },
   });

@@ -16,7 +16,6 @@ import (
 	"stockade/cmd/stockade/cli"
 	"stockade/router/api"
 	"stockade/router/client"
-	"stockade/router/warnings"
 )
 
 // NewReservationCommand returns the "stockade reservation" command with its subcommands.
@@ -169,16 +168,13 @@ func withOrderAction(cmd *cobra.Command, allUsage string, buildBody func([]api.L
 		if err != nil {
 			return err
 		}
-		var check cli.ChangeCheck
-		if _, cancelsShipment := body.(api.CancelShipmentRequest); cancelsShipment && *all {
-			check = checkHasShipped(cmd, *targets, args[0])
-		}
+		check := checkOrderAction(cmd, *targets, args[0], body, lines)
 		request := admin.Request{
 			Method: http.MethodPost, Path: reservationPath(args[0]) + "/" + cmd.Name(),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
 		}
 		send := func(cmd *cobra.Command, r admin.Request) ([]byte, error) { return cli.CallDataPort(cmd, *targets, r) }
-		return cli.SendChange(cmd, send, request, check, func(w io.Writer, r *api.Reservation) {
+		return cli.SendChange(cmd, send, request, check.ChangeCheck, func(w io.Writer, r *api.Reservation) {
 			// Only a read says which lines are goods. The action has succeeded even if that read fails.
 			if current, err := readOrder(cmd, *targets, r.ID); err == nil {
 				r.Untracked = current.Untracked
@@ -186,11 +182,8 @@ func withOrderAction(cmd *cobra.Command, allUsage string, buildBody func([]api.L
 				r.Unshipped = nil
 			}
 			showReservation(w, r)
-			if happenedAt, changesOnHand := movementOf(body); changesOnHand {
-				if *all {
-					lines = r.Lines
-				}
-				showLastCount(cmd, w, lines, happenedAt)
+			if check.lastCount != nil {
+				fmt.Fprintf(w, "\n%s\n", cli.DescribeLastCount(check.lastCount))
 			}
 		})
 	}
@@ -204,16 +197,6 @@ func readOrder(cmd *cobra.Command, targets []string, id string) (order api.Reser
 		err = cli.DecodeResponse(body, &order)
 	}
 	return order, err
-}
-
-// checkHasShipped reads an order before all of its shipments are canceled, because the response does not show whether
-// there were any. A failed read never prevents the change.
-func checkHasShipped(cmd *cobra.Command, targets []string, id string) cli.ChangeCheck {
-	order, err := readOrder(cmd, targets, id)
-	if err != nil {
-		return cli.ChangeCheck{}
-	}
-	return cli.ChangeCheck{Warning: warnings.NoShipmentToCancel(&order)}
 }
 
 // parseLineArguments converts arguments such as "lamp=2" to lines.

@@ -67,6 +67,9 @@ func runBulkJob(
 	}
 	outcome.Warning = r.Warning
 	outcome.mayHaveChanged = r.Changed > 0 || r.Retryable > 0
+	if outcome.ReplayWarning(cmd) != "" && !cli.WantsJSON(cmd) {
+		fmt.Fprintln(cmd.OutOrStdout(), "Nothing was changed now. The earlier request with this key had this result:")
+	}
 	if err := cli.PrintDocument(cmd, &r, show); err != nil || r.Refused == 0 {
 		return outcome, err
 	}

@@ -12,7 +12,6 @@ import (
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/wording"
 	"stockade/router/api"
-	"stockade/router/warnings"
 )
 
 func newSKUDeleteCommand() *cobra.Command {
@@ -52,22 +51,17 @@ To delete several SKUs, use "stockade sku bulk --delete".`,
 	return cli.WithConfirmation(cmd, previewSKUDeletion)
 }
 
-// checkUnshippedUnits returns the warning for the deletion of a SKU, whose response has no body. A failed read never
+// checkUnshippedUnits returns the warning for the deletion of a SKU, whose response has no body. A failed check never
 // prevents the deletion.
 func checkUnshippedUnits(cmd *cobra.Command, name string) cli.ChangeWarning {
-	request := admin.Request{Method: http.MethodGet, Path: cli.SKUPath(name, ""), Query: map[string]string{"consistency": "strong"}}
-	sku, err := cli.FetchJSON[api.SKU](cmd, request)
+	dryRun, err := cli.FetchJSON[api.BulkResult](cmd, admin.Request{
+		Method: http.MethodPost, Path: "/v1/bulk", Query: map[string]string{"dry_run": "1"},
+		Body: api.BulkRequest{SKUs: []string{name}, Delete: true},
+	})
 	if err != nil {
-		return "Stockade could not check whether the SKU had sold units that were not shipped."
+		return "Stockade could not check whether the SKU has sold units that have not shipped."
 	}
-	return unshippedUnitsWarning(sku)
-}
-
-func unshippedUnitsWarning(sku *api.SKU) cli.ChangeWarning {
-	if !api.IsTracked(sku.Tracked) {
-		return ""
-	}
-	return cli.ChangeWarning(warnings.UnshippedUnitsOfDeleted(sku.Committed, []string{sku.SKU}))
+	return cli.ChangeWarning(dryRun.Warning)
 }
 
 // previewSKUDeletion is the cli.PreviewFunc of "stockade sku delete". It shows the SKU's stock and when the SKU
@@ -84,7 +78,9 @@ func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (cli.Pre
 	} else {
 		fmt.Fprintf(w, "SKU %s is not tracked. Its policy will be deleted permanently.\n", name)
 	}
-	unshippedUnitsWarning(s).Show(w)
+	if s.Committed > 0 {
+		checkUnshippedUnits(cmd, args[0]).Show(w)
+	}
 	query := map[string]string{"since": api.TimeOf(s.AsOf.Time().AddDate(0, 0, -60)).String(), "step": "60"}
 	h, err := cli.FetchJSON[api.History](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/history"), Query: query})
 	if err == nil && len(h.Data) > 0 {

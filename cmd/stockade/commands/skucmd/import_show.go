@@ -74,7 +74,7 @@ func showImportSummary(w io.Writer, s *api.ImportSummary, hasRecountCutoff bool)
 	}
 	showImportWarnings(w, s.Warnings)
 	if s.LastCount != nil && s.RecentCounts == nil { // A recent count has a warning instead.
-		fmt.Fprintf(w, "\n%s\n", cli.DescribeLastCount(s.LastCount, 0))
+		fmt.Fprintf(w, "\n%s\n", cli.DescribeLastCount(s.LastCount))
 	}
 	fmt.Fprintln(w)
 	showFileInterpretation(w, &s.Reading, s.DryRun)
