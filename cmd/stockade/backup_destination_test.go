@@ -166,7 +166,7 @@ func TestSecondRecoveryKeepsTheFirst(t *testing.T) {
 	}
 	expectKept := func(stderr string, earlier map[string]string, prefix string) {
 		t.Helper()
-		prefix = regexp.MustCompile(prefix + "[0-9a-f]{8}-").FindString(stderr) // The hash of the lists follows the ID.
+		prefix = regexp.MustCompile(prefix + "([0-9a-f]{8}-)?").FindString(stderr) // The hash of any listed changes follows the ID.
 		now := contentsOf(t, out)
 		for name, content := range earlier {
 			if kept, exists := now[prefix+name]; !strings.HasPrefix(name, "kept-") && (!exists || kept != content) {

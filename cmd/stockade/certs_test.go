@@ -124,11 +124,13 @@ func TestDroppedAddressesWarn(t *testing.T) {
 	}
 }
 
-// TestUnrelatedGossipKeyWarns follows the first step of a rotation after the file with the keys was lost.
+// TestUnrelatedGossipKeyWarns renews a certificate after the file with the keys was taken from elsewhere.
 func TestUnrelatedGossipKeyWarns(t *testing.T) {
-	dir := createCertsWithout(t, "gossip-keys")
+	dir := createCertsWithout(t)
+	if err := os.Rename(filepath.Join(createCertsWithout(t), "gossip-keys"), filepath.Join(dir, "gossip-keys")); err != nil {
+		t.Fatal(err)
+	}
 	addKey := []string{"cluster", "keys", "add", "--gossip-key-file", filepath.Join(dir, "gossip-keys")}
-	expectWarnings(t, runCLI(t, addKey...))
 	expectWarnings(t, runCLI(t, "certs", "create", dir, "a"), "none of its previous keys")
 	expectWarnings(t, runCLI(t, addKey...))
 	expectWarnings(t, runCLI(t, "certs", "create", dir, "a"))

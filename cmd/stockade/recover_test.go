@@ -72,7 +72,7 @@ func TestRecoverWritesLists(t *testing.T) {
 	expectOrders(open+" missing", changed+" missing", later+" missing")
 	runCLI(t, "cluster", "recover", node, "--to", last, "--last-backup", last).ExpectCodeAndStderr(t, exitUsage, "would replace")
 	got := runCLI(t, "cluster", "recover", node, "--to", file, "--last-backup", last, "--give-up")
-	if got.ExitCode != exitOK || !strings.Contains(got.Stderr, "kept-new.backup.orders.jsonl") {
+	if got.ExitCode != exitOK || !strings.Contains(got.Stderr, "-new.backup.orders.jsonl") {
 		t.Errorf("the recovery returned %+v, want success and a warning that names the earlier list", got)
 	}
 	expectOrders(open+" reserved", changed+" reserved", later+" missing")

@@ -14,7 +14,6 @@ import (
 	"stockade/router/stockfile"
 )
 
-// maxWarningsPerCode is the number of different warnings with one code that a summary lists.
 // maxListedWarnings returns how many different texts with a code a summary lists.
 func maxListedWarnings(code string) int {
 	if code == api.ImportWarningIncludedInCount { // The texts differ only in their times, and correct files have many.

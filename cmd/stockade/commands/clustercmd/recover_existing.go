@@ -32,7 +32,7 @@ func keepEarlierRecovery(cmd *cobra.Command, backupPath string) error {
 	if !slices.ContainsFunc(paths, backupcmd.HasContent) {
 		return nil
 	}
-	label, err := labelOfLists(paths[1:])
+	label, err := labelOfLists(backupPath)
 	if err != nil {
 		return err
 	}
@@ -57,10 +57,11 @@ func keepEarlierRecovery(cmd *cobra.Command, backupPath string) error {
 	return nil
 }
 
-// labelOfLists returns a short hash of some lists, or "" if they are empty. Recoveries from several nodes can copy the same
-// backup, and list other orders, so the backup's ID alone would let one kept set replace another.
-func labelOfLists(paths []string) (string, error) {
-	paths = slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !backupcmd.HasContent(path) })
+// labelOfLists returns a short hash of the changes in a backup's lists, or "" if there are none. Recoveries from several nodes
+// can copy the same backup, and list other orders, so the backup's ID alone would let one kept set replace another.
+func labelOfLists(backupPath string) (string, error) {
+	paths := []string{backupPath + ordersSuffix, backupPath + stockChangesSuffix, backupPath + erasuresSuffix}
+	paths = slices.DeleteFunc(paths, func(path string) bool { return !backupcmd.HasContent(path) })
 	if len(paths) == 0 {
 		return "", nil
 	}
