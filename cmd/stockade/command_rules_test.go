@@ -110,8 +110,10 @@ func checkForeignFileSurvives(t *testing.T, write func(path string) clitest.Resu
 		}
 		got := write(path)
 		names := fileNamesIn(t, dir)
-		i := slices.IndexFunc(names, func(name string) bool { return testfile.Read(t, filepath.Join(dir, name)) == content })
-		if i < 0 || !strings.Contains(got.Stderr, names[i]) {
+		isKeptAndNamed := func(name string) bool {
+			return testfile.Read(t, filepath.Join(dir, name)) == content && strings.Contains(got.Stderr, name)
+		}
+		if !slices.ContainsFunc(names, isKeptAndNamed) {
 			t.Fatalf("the command returned %+v and left %q, want it to keep and name the file with %.20q", got, names, content)
 		}
 		fileCounts = append(fileCounts, len(names))

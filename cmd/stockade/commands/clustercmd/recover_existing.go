@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -57,6 +58,9 @@ func keepEarlierRecovery(cmd *cobra.Command, backupPath string) error {
 	return nil
 }
 
+// backupIDField matches the part of a list's line that differs between two recoveries of the same data.
+var backupIDField = regexp.MustCompile(`"backup_id":"\d+"`)
+
 // labelOfLists returns a short hash of the changes in a backup's lists, or "" if there are none. Recoveries from several nodes
 // can copy the same backup, and list other orders, so the backup's ID alone would let one kept set replace another.
 func labelOfLists(backupPath string) (string, error) {
@@ -71,7 +75,7 @@ func labelOfLists(backupPath string) (string, error) {
 		if err != nil {
 			return "", fmt.Errorf("cannot keep the existing %s (move it, or choose another file): %w", path, err)
 		}
-		digest.Write(content)
+		digest.Write(backupIDField.ReplaceAll(content, nil))
 	}
 	return hex.EncodeToString(digest.Sum(nil)[:4]), nil
 }
