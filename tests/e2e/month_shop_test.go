@@ -279,6 +279,9 @@ func (s *monthShop) cancelShipment(order *monthOrder, units monthUnits) {
 
 func (s *monthShop) returnUnshipped(order *monthOrder, units monthUnits) {
 	disposition := monthPick(s, "resell", "resell", "write_off")
+	if units[monthPreorder] > 0 { // Backordered units cannot be written off, and the books do not know which units those are.
+		disposition = "resell"
+	}
 	if !s.act(order, "return", monthBody{"lines": units.lines(), "from": "unshipped", "disposition": disposition}) {
 		return
 	}

@@ -201,7 +201,7 @@ func (s *monthShop) missBundle() {
 // restockBeforeDeletion gives the history a reading of the stock, without which it cannot know the stock of a deleted SKU.
 func (s *monthShop) restockBeforeDeletion() { s.restock(monthDeleted, 1) }
 
-// deleteAndCreateAgain replaces a SKU with one that has much more stock.
+// deleteAndCreateAgain replaces a SKU with one that has much more stock, and another policy.
 func (s *monthShop) deleteAndCreateAgain() {
 	for _, order := range s.orders {
 		if order.reserved[monthDeleted] > 0 {
@@ -216,5 +216,5 @@ func (s *monthShop) deleteAndCreateAgain() {
 	s.changeStock(monthDeleted, "pause", nil)
 	apitest.MustCall(s.t, http.StatusNoContent, http.MethodDelete, s.node.Ops, "/v1/skus/"+monthDeleted, "", nil)
 	s.move("deleted", monthUnits{monthDeleted: s.stock[monthDeleted].onHand}, -1)
-	s.create(monthDeleted, monthStock{onHand: 200}, monthBody{})
+	s.create(monthDeleted, monthStock{onHand: 200, safetyStock: 5}, monthBody{})
 }
