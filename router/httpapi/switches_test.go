@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/openapitest"
 	"stockade/router/api"
-	"stockade/router/httpapi/input"
 )
 
 // TestWriteRejectsSwitchWithoutValue covers every boolean parameter of every write.
@@ -16,7 +16,7 @@ func TestWriteRejectsSwitchWithoutValue(t *testing.T) {
 	var checked []string
 	for _, r := range allRoutes(false) {
 		for _, name := range r.queryParams {
-			if r.method == http.MethodGet || !input.IsSwitch(name) {
+			if r.method == http.MethodGet || !isDescribedAsSwitch(r, name) {
 				continue
 			}
 			target := r.path + "?" + name
@@ -31,6 +31,25 @@ func TestWriteRejectsSwitchWithoutValue(t *testing.T) {
 	if !slices.Contains(checked, "/v1/skus/import?paused") {
 		t.Errorf("the test checked %q, want all switches, such as paused of an import", checked)
 	}
+}
+
+// isDescribedAsSwitch reports whether the API description gives a query parameter the value "true".
+func isDescribedAsSwitch(r route, name string) bool {
+	resolve := func(value any) map[string]any {
+		if ref, ok := value.(map[string]any)["$ref"].(string); ok {
+			value, _ = loadOpenAPI().Resolve(strings.TrimPrefix(ref, "#"))
+		}
+		return value.(map[string]any)
+	}
+	operation := "/paths/" + openapitest.EscapePointerToken(openAPIPath(r.path)) + "/" + strings.ToLower(r.method)
+	parameters, _ := loadOpenAPI().Resolve(operation + "/parameters")
+	for _, listed := range parameters.([]any) {
+		if parameter := resolve(listed); parameter["name"] == name {
+			values, _ := resolve(parameter["schema"])["enum"].([]any)
+			return slices.Contains(values, "true")
+		}
+	}
+	return false
 }
 
 // TestSwitchForms checks the forms that released clients send. PHP sends an empty value for false.

@@ -73,7 +73,9 @@ func mayOmitInGo(c *sweptCall, hasWarned bool) bool {
 		return false
 	case name == "components":
 		return c.write.id == "put_sku"
-	case name == "any_of" || name == "instead_of":
+	case name == "any_of": // A node rejects a line that has neither alternatives nor a SKU.
+		return true
+	case name == "instead_of": // An exchange without it only adds units.
 		return true
 	case name == "lines": // Without lines, these writes add no units. The others would affect the whole reservation.
 		return hasWarned || slices.Contains([]string{"reserve", "reserve_batch", "exchange"}, c.write.id)

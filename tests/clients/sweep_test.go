@@ -53,7 +53,7 @@ var sweptLibraries = map[string]sweptLibrary{
 		isAbsent: func(*sweptCall) bool { return false },
 	},
 	"php": {
-		values:  []any{"$lazy"},
+		values:  []any{"$lazy", "$nested"},
 		methods: func(w *sweptWrite) []string { return w.methods.TypeScriptAndPHP },
 		run:     sweepProgram("php -d display_errors=stderr sweep.php"),
 		isAbsent: func(c *sweptCall) bool {
@@ -74,6 +74,7 @@ type sweepInput struct {
 type sweptCall struct {
 	Method    string `json:"method"`
 	Arguments []any  `json:"arguments"` // An object with all arguments, or in TypeScript the subject and the options.
+	Getters   bool   `json:"getters"`   // Whether TypeScript passes class instances with getters instead of plain objects.
 
 	language string
 	write    *sweptWrite
@@ -153,6 +154,11 @@ func callsOf(language string, w *sweptWrite, method string) (calls []*sweptCall)
 	}
 	w.arguments.visit(nil, func(at argumentPath, valid any) {
 		add(at, valid, true)
+		if language == "typescript" {
+			withGetters := *calls[len(calls)-1]
+			withGetters.Getters = true
+			calls = append(calls, &withGetters)
+		}
 		for _, value := range values {
 			add(at, value, false)
 		}
@@ -215,6 +221,19 @@ func (c *sweptCall) isEmptyObject() bool { return reflect.DeepEqual(c.value, emp
 // wantsObject reports whether the value under test is the metadata or the item of a batch.
 func (c *sweptCall) wantsObject() bool {
 	return c.at.String() == "metadata" || c.write.isBatch() && len(c.at) == 2
+}
+
+// isIndex reports whether TypeScript may take a number in place of the options for the index of a callback.
+func (c *sweptCall) isIndex() bool {
+	_, isNumber := c.value.(float64)
+	isNumber = isNumber || c.value == "$nan" || c.value == "$infinity"
+	needsNoOptions := []string{"confirm", "cancel", "pause", "resume", "delete_sku", "reset_buyers", "clear_waitlist"}
+	return isNumber && slices.Contains(needsNoOptions, c.write.id)
+}
+
+// becomesNull reports whether TypeScript may send null in an item of a batch, so that the node rejects only that item.
+func (c *sweptCall) becomesNull() bool {
+	return c.language == "typescript" && c.write.isBatch() && slices.Contains([]string{"$nan", "$infinity", "$invalidDate"}, fmt.Sprint(c.value))
 }
 
 func (c *sweptCall) isBlank() bool { return c.value == "" || c.value == " " }
@@ -291,7 +310,7 @@ func (c *sweptCall) checkRequest(echo *echoedRequest, hasWarned bool) error {
 // permittedRequests returns the arguments that a node may see for a call, apart from generated keys.
 func (c *sweptCall) permittedRequests(hasGeneratedKey, hasWarned bool) []map[string]any {
 	if len(c.at) == 0 {
-		if c.value == nil || c.value == "$absent" || c.isEmptyObject() {
+		if c.value == nil || c.value == "$absent" || c.value == false || c.value == "" || c.isEmptyObject() || c.isIndex() {
 			return []map[string]any{c.requestWith(omitted{})}
 		}
 		return nil
@@ -303,6 +322,12 @@ func (c *sweptCall) permittedRequests(hasGeneratedKey, hasWarned bool) []map[str
 	if c.language == "php" && c.isEmptyList() && c.wantsObject() {
 		permitted = append(permitted, c.requestWith(emptyObject))
 	}
+	if c.becomesNull() {
+		permitted = append(permitted, c.requestWith(nil))
+	}
+	if c.isKey() && c.value == "$bytes" { // Python's notation is a stable key.
+		permitted = append(permitted, c.requestWith("b'$bytes'"))
+	}
 	return permitted
 }
 
@@ -311,7 +336,8 @@ func (c *sweptCall) mayOmit(hasGeneratedKey, hasWarned bool) bool {
 	isAbsent := sweptLibraries[c.language].isAbsent(c)
 	switch {
 	case c.isKey(): // The library retries, so it must replace an empty key. Only Go ships all units without one.
-		isEmpty := isAbsent || c.value == nil || c.value == false || c.isBlank() || c.isEmptyList() || c.isEmptyObject()
+		isFalsy := c.value == nil || c.value == false || c.value == 0.0 || c.becomesNull()
+		isEmpty := isAbsent || isFalsy || c.isBlank() || c.isEmptyList() || c.isEmptyObject()
 		return isEmpty && (hasGeneratedKey || c.language == "go" && c.write.id == "ship")
 	case c.Method == "Client.ConfirmRevision" && c.at.String() == "if_match":
 		return isAbsent && hasWarned

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { Stockade, StockadeError } from '../typescript/stockade.cjs'
 
-/** @typedef {{ method: string, arguments: unknown[] }} Call */
+/** @typedef {{ method: string, arguments: unknown[], getters: boolean }} Call */
 /** @typedef {{ echo?: string, error?: string }} Outcome */
 
 /** @type {Record<string, unknown>} */
@@ -28,11 +28,24 @@ function expand(value) {
   return Object.fromEntries(Object.entries(value).map(([name, member]) => [name, expand(member)]))
 }
 
+/**
+ * Converts each object to a class instance whose fields are getters, unless the caller chooses the names of its fields.
+ *
+ * @type {(value: unknown) => unknown}
+ */
+function withGetters(value) {
+  if (Array.isArray(value)) return value.map(withGetters)
+  if (typeof value !== 'object' || value === null || 'free' in value) return value
+  class Instance {}
+  for (const [name, member] of Object.entries(value)) Object.defineProperty(Instance.prototype, name, { get: () => withGetters(member) })
+  return new Instance()
+}
+
 /** @type {(client: Stockade, call: Call) => Promise<Outcome>} */
 async function make(client, call) {
   let error
   try {
-    const outcomes = await client[call.method](...call.arguments.map(expand))
+    const outcomes = await client[call.method](...call.arguments.map(call.getters ? withGetters : expand))
     error = outcomes[0]?.error // Only a batch method returns its error.
   } catch (thrown) {
     error = thrown

@@ -19,6 +19,7 @@ function expand(mixed $value): mixed
         '$unencodable' => "\xff",
         '$function' => fn (): int => 1,
         '$lazy' => (fn (): Generator => yield 1)(),
+        '$nested' => (object) ['member' => fn (): int => 1],
         default => is_array($value) ? array_map(expand(...), $value) : $value,
     };
 }

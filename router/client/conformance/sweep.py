@@ -14,7 +14,7 @@ PLACEHOLDERS: dict[str, object] = {
     "$function": lambda: 1,
     "$lazy": (number for number in [1]),
     "$set": {1},
-    "$bytes": b"a",
+    "$bytes": b"$bytes",
 }
 
 

@@ -28,9 +28,52 @@ class RefundWithGetters {
   }
 }
 
+class Cart {
+  lines = lines
+  reference() {}
+  get quantity() {
+    return 1
+  }
+
+  get buyer_id() {
+    return null
+  }
+}
+
+class SingleLine {
+  sku = 'mug'
+  quantity = 1
+  get lines() {
+    return lines
+  }
+}
+
+class Rules {
+  get low_at() {
+    return 5
+  }
+}
+
+const success = { id: 'r-1', status: 'confirmed', total: 1, changed: 1, dry_run: false, done: true }
+const request = { id: 'r-1', lines }
+
 /** @type {Record<string, [call: (client: Stockade) => Promise<unknown>, body: object | undefined]>} */
 const accepted = {
   'null as options': [(client) => client.return('r-1', null), {}],
+  'false as options': [(client) => client.return('r-1', false), {}],
+  'an empty string as options': [(client) => client.getReservation('r-1', ''), undefined],
+  'an index after the ID of a confirm': [(client) => client.confirm('r-1', 0), {}],
+  'an index after the ID of a cancellation': [(client) => client.cancel('r-1', 1), {}],
+  'an index and a length': [(client) => client.return('r-1', 1, 5), {}],
+  'an index after a request': [(client) => client.return(request, 0), { lines }],
+  'the callback of a set': [(client) => client.return(request, request, new Set([request])), { lines }],
+  'the callback of a map': [(client) => client.reserve({ lines }, 'cart-1', new Map()), { lines }],
+  'the callback of a stream': [(client) => client.reserve({ lines }, { signal: new AbortController().signal }), { lines }],
+  'an array as a key': [(client) => client.reserve({ lines, key: ['order', 1] }), { lines }],
+  'NaN in a read': [(client) => client.getReservation('r-1', { limit: Number.NaN }), undefined],
+  'an instance with lines, whose other members are no fields': [(client) => client.reserve(new Cart()), { lines }],
+  'an instance with a SKU, whose lines are derived': [(client) => client.reserve(new SingleLine()), lines[0]],
+  'rules with getters': [(client) => client.changeSkus({ rules: new Rules() }), { rules: { low_at: 5 } }],
   'a class instance': [(client) => client.return('r-1', new Refund()), { lines }],
   'a class instance with getters': [(client) => client.return('r-1', new RefundWithGetters()), { lines }],
   'an object of another realm': [(client) => client.return('r-1', runInNewContext(`({ lines: ${JSON.stringify(lines)} })`)), { lines }],
@@ -54,13 +97,14 @@ const rejected = {
   'options after the items of a batch': [(client) => client.reserveBatch({ reservations: lines }, { key: 'a' }), /unexpected argument 2/],
   'options without await': [(client) => client.return('r-1', Promise.resolve({ lines })), /needs await/],
   'a circular structure': [(client) => client.putSku('mug', { metadata: circular }), /circular/],
-  'NaN in a read': [(client) => client.listSkus({ limit: Number.NaN }), /invalid limit/],
-  'NaN in a stream': [(client) => client.events({ after: Number.NaN }).next(), /invalid after/],
+  'a quantity after an ID': [(client) => client.return('r-1', 1), /invalid options/],
+  'NaN from toJSON': [(client) => client.patchSku('mug', { low_at: { toJSON: () => Number.NaN } }), /invalid low_at/],
+  'NaN inside the result of toJSON': [(client) => client.changeSkus({ rules: { toJSON: () => ({ low_at: Number.NaN }) } }), /invalid low_at/],
 }
 
 for (const [name, [call, body]] of Object.entries(accepted)) {
   test(`a method accepts ${name}`, async ({ mock }) => {
-    const fetch = mock.method(globalThis, 'fetch', async () => Response.json({ id: 'r-1', status: 'confirmed' }))
+    const fetch = mock.method(globalThis, 'fetch', async () => Response.json(success))
     await call(new Stockade('stockade.invalid'))
     const bodies = fetch.mock.calls.map(({ arguments: [, init] }) => init.body && JSON.parse(init.body))
     assert.deepEqual(bodies, [body])
@@ -79,4 +123,13 @@ test('a search generates no key, although it can filter by one', async ({ mock }
   const fetch = mock.method(globalThis, 'fetch', async () => Response.json({}, { status: 400 }))
   await assert.rejects(new Stockade('stockade.invalid').findReservations({ buyer: 'ann' }))
   assert.equal(fetch.mock.calls[0].arguments[0], 'http://stockade.invalid/v1/reservations?buyer=ann')
+})
+
+test('NaN in a batch leaves the other items to be sent, and each empty key is replaced', async ({ mock }) => {
+  const fetch = mock.method(globalThis, 'fetch', async () => Response.json({}, { status: 400 }))
+  const reservations = [1, Number.NaN].map((quantity) => ({ sku: 'mug', quantity, idempotency_key: 0 }))
+  await new Stockade('stockade.invalid').reserveBatch({ reservations })
+  const [first, second] = JSON.parse(fetch.mock.calls[0].arguments[1].body).reservations
+  assert.deepEqual([first.quantity, second.quantity], [1, null])
+  assert.notEqual(first.idempotency_key, second.idempotency_key)
 })

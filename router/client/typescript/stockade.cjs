@@ -32,7 +32,7 @@ const recoveryCheckPath = '/v1/skus/stockade-probe/availability?consistency=stro
  * @property {string} method
  * @property {string} path
  * @property {string} [subject] The first parameter of the path, which a caller can pass before the options.
- * @property {string[]} argumentNames
+ * @property {Shape} shape
  * @property {boolean} [isKeyed] Whether the operation takes an idempotency key.
  * @property {string[]} [query] The fields that go into the query of a request with a body.
  * @property {'read' | 'demand' | 'action' | 'internal'} requestClass
@@ -172,7 +172,6 @@ class Client {
     const item = this.#batcher && encodeItem(method, path, request)
     /** @type {ComposedRequest | undefined} */
     let composed = item ? undefined : compose(method, path, request, query)
-    if (item) validateRequest(request)
     const call = this.#startCall(requestClass, composed?.wait ?? 0, Object(request).signal)
     call.item = item
     if (method === 'GET') call.sharedURL = composed?.url // A GET request has only the client's own headers.
@@ -255,8 +254,8 @@ class Client {
    */
   async sendBatch(operation, { itemsField, resultField }, given) {
     const { path, requestClass, fields } = operation
-    const options = requestOf(operation, given)
-    const items = itemsOf(options, itemsField) // Retries must send the same items, even if the caller changes them meanwhile.
+    const options = requestOf(operation, given) // It is a copy, so retries send the same items even if the caller changes them.
+    const items = itemsOf(options, itemsField)
     const wait = items.reduce((longest, item) => Math.max(longest, Number(item.wait_ms) || 0), 0)
     const call = this.#startCall(requestClass, wait, Object(options).signal)
     /** @type {api.BatchOutcome<Value>[]} */
@@ -579,7 +578,6 @@ class Client {
     const { method, path } = operation
     /** @type {api.EventsRequest} */
     const request = requestOf(operation, given)
-    validateRequest(Object(request)) // Inside the loop, an invalid request would count as a failure of the node.
     let after = request.after
     let hasSeenSnapshot = false
     for (let failures = 0, began = false; ; failures++) {
@@ -620,7 +618,7 @@ class Client {
     } catch (error) {
       const { problem } = /** @type {api.StockadeError} */ (error)
       if (!problem?.errors?.some(({ parameter }) => parameter === 'full')) throw error
-      yield* this.#stream(node, compose(method, path, { ...request }).url)
+      yield* this.#stream(node, compose(method, path, request).url)
     }
   }
 
@@ -654,61 +652,188 @@ class Client {
 // These functions turn the arguments of a method into a request. They throw rather than drop or change a value, because
 // a node reads a missing field as "all" or "unchecked", and null as a reset.
 
+/** @typedef { { [name: string]: Shape | null } } Shape The names of an object's fields, and of their fields in turn. */
+
+/** The arguments of each method. */
+const shapes = {
+  reserve: { sku: null, quantity: null, lines: { sku: null, any_of: null, quantity: null, split: null, at_least: null }, ttl_seconds: null, buyer_id: null, reference: null, wait_ms: null, key: null, at_least: null },
+  findReservations: { buyer: null, reference: null, limit: null, cursor: null, key: null, preorders: null, sku: null, ended: null, spelling: null },
+  getReservation: { id: null },
+  extend: { id: null, ttl_seconds: null, key: null },
+  change: { id: null, if_match: null, lines: { sku: null, any_of: null, quantity: null, split: null, at_least: null }, buyer_id: null, reference: null, ttl_seconds: null, key: null },
+  confirm: { id: null, lines: { sku: null, quantity: null }, key: null, if_match: null },
+  cancel: { id: null, key: null },
+  cancelKey: { idempotency_key: null, buyer_id: null },
+  reserveBatch: { reservations: { idempotency_key: null, sku: null, quantity: null, at_least: null, lines: { sku: null, any_of: null, quantity: null, split: null, at_least: null }, ttl_seconds: null, buyer_id: null, reference: null, wait_ms: null } },
+  actionsBatch: { actions: { op: null, id: null, lines: { sku: null, any_of: null, quantity: null, split: null, at_least: null, restock_sku: null }, instead_of: { sku: null, quantity: null }, buyer_id: null, reference: null, ttl_seconds: null, revision: null, idempotency_key: null, from: null, disposition: null, happened_at: null, within_limit_group: null } },
+  listReservations: { sku: null, buyer: null, older_than: null, limit: null, cursor: null, key: null },
+  release: { sku: null, id: null, reason: null, key: null },
+  exchange: { id: null, lines: { sku: null, any_of: null, quantity: null, split: null, at_least: null }, instead_of: { sku: null, quantity: null }, key: null, within_limit_group: null },
+  ship: { id: null, lines: { sku: null, quantity: null }, key: null, happened_at: null },
+  cancelShipment: { id: null, happened_at: null, lines: { sku: null, quantity: null }, key: null },
+  return: { id: null, lines: { sku: null, quantity: null, restock_sku: null }, buyer_id: null, from: null, disposition: null, key: null, happened_at: null },
+  shipSku: { sku: null, sold_before: null, happened_at: null, key: null },
+  joinWaitlist: { sku: null, quantity: null, buyer_id: null, reference: null, ttl_seconds: null, key: null },
+  availability: { sku: null, consistency: null, buyer_id: null },
+  listAvailability: { prefix: null, limit: null, cursor: null, buyer_id: null },
+  availabilities: { skus: null, buyer_id: null },
+  admission: { sku: null },
+  createPurchaseToken: { sku: null, buyer_id: null, limit_group: null, allow_sold_out: null },
+  events: { after: null, sku: null },
+  listSkus: { prefix: null, limit: null, cursor: null, with: null, top: null, search: null, filter: null, time_zone: null },
+  getSku: { sku: null, consistency: null },
+  putSku: { sku: null, if_match: null, if_none_match: null, on_hand: null, safety_stock: null, backorder_limit: null, low_at: null, max_per_reservation: null, max_per_buyer: null, default_ttl_seconds: null, max_ttl_seconds: null, late_confirm: null, sale_starts_at: null, sale_ends_at: null, watch: null, require_token: null, buyer_required: null, components: { sku: null, quantity: null }, metadata: null, key: null, expected_at: null, limit_group: null, max_hold_seconds: null, tracked: null, draw_seconds: null },
+  patchSku: { sku: null, if_match: null, safety_stock: null, backorder_limit: null, low_at: null, max_per_reservation: null, max_per_buyer: null, default_ttl_seconds: null, max_ttl_seconds: null, late_confirm: null, sale_starts_at: null, sale_ends_at: null, watch: null, require_token: null, buyer_required: null, components: { sku: null, quantity: null }, metadata: null, expected_at: null, limit_group: null, max_hold_seconds: null, tracked: null, draw_seconds: null },
+  deleteSku: { sku: null, if_match: null },
+  getSkus: { skus: null },
+  pause: { sku: null, key: null },
+  resume: { sku: null, key: null },
+  restock: { sku: null, quantity: null, reference: null, key: null, happened_at: null },
+  adjust: { sku: null, delta: null, reason: null, key: null, happened_at: null, allow_negative: null },
+  count: { sku: null, counted: null, booked: null, reason: null, key: null, counted_at: null },
+  countsBatch: { counts: { sku: null, idempotency_key: null, counted: null, counted_at: null, booked: null, reason: null } },
+  move: { sku: null, to_sku: null, quantity: null, back_at: null, key: null },
+  changeSkus: { dry_run: null, skus: null, prefix: null, search: null, filter: null, all: null, without: null, expect: null, paused: null, rules: { safety_stock: null, backorder_limit: null, low_at: null, max_per_reservation: null, max_per_buyer: null, default_ttl_seconds: null, max_ttl_seconds: null, late_confirm: null, sale_starts_at: null, sale_ends_at: null, watch: null, require_token: null, buyer_required: null, components: { sku: null, quantity: null }, metadata: null, expected_at: null, limit_group: null, max_hold_seconds: null, tracked: null, draw_seconds: null }, delta: null, sold_before: null, reference: null, key: null, list_rejected: null, allow_negative: null, delete: null, happened_at: null },
+  undoChange: { id: null, key: null, dry_run: null, list_rejected: null },
+  getBuyer: { sku: null, buyer: null },
+  resetBuyer: { sku: null, buyer: null },
+  resetBuyers: { sku: null, key: null },
+  clearWaitlist: { sku: null, key: null },
+  eraseBuyer: { buyer_id: null },
+  listSales: { since: null, until: null, limit: null, cursor: null, time_zone: null },
+  getHistory: { sku: null, since: null, until: null, step: null, time_zone: null },
+  listNotes: { since: null, until: null, sku: null, limit: null, cursor: null, time_zone: null },
+}
+
 /**
- * Returns the fields of a call, with a generated idempotency key if the call needs one.
+ * Returns a copy of the fields of a call as plain data, with a generated idempotency key if the call needs one.
  *
  * @type {(operation: Operation, given: unknown[]) => Record<string, unknown>}
  */
 function requestOf(operation, given) {
-  const { subject, argumentNames, isKeyed } = operation
+  const { subject, shape, isKeyed, requestClass, path } = operation
   const first = given[0]
   const startsWithSubject = subject !== undefined && typeof first !== 'object'
   const parameterCount = startsWithSubject ? 2 : 1
-  const used = isCalledWithIndex(operation, given) ? [first] : given
+  const used = given.length > 1 && isCallback(operation, given, startsWithSubject) ? [first] : given
   for (let index = parameterCount; index < used.length; index++) {
-    if (!isAbsent(used[index])) throw new TypeError(`unexpected argument ${index + 1}: pass all options in one object`)
+    if (!isNoOptions(used[index])) throw new TypeError(`unexpected argument ${index + 1}: pass all options in one object`)
   }
-  const request = copyOptions(used[parameterCount - 1], argumentNames)
+  const options = used[parameterCount - 1]
+  /** @type {Record<string, unknown>} */
+  const request = {}
+  if (!isNoOptions(options)) {
+    if (!isRecord(options)) throw new TypeError(`invalid options: expected an object, but got ${describeValue(options)}`)
+    Object.assign(request, isPlain(options) ? options : fieldsOfInstance(options, shape)) // The spread syntax is slower on Node.js 20.
+  }
   if (startsWithSubject) request[subject] = first
+  for (const name of Object.keys(request)) {
+    const value = request[name]
+    if (isScalar(value) || value === undefined || name === 'signal') continue
+    // Null resets nothing in a read or a batch, where a node rejects only the item that has it.
+    const isNullHarmless = requestClass === 'read' || path.endsWith('/batch')
+    request[name] = toData(name, value, shape[name], { isNullHarmless, ancestors: [] })
+  }
   if (isAbsent(request.key)) request.key = isKeyed ? newKey() : undefined
   return request
 }
 
 /**
- * Reports whether a method is the callback of a function such as map, which also passes an index. Without the array that
- * follows the index, a number after the ID or SKU of a write is more likely meant as a quantity.
+ * Reports whether an argument stands for no options, as the result of `condition && options` can.
  *
- * @type {(operation: Operation, given: unknown[]) => boolean}
+ * @type {(value: unknown) => boolean}
  */
-const isCalledWithIndex = ({ subject, requestClass }, given) =>
-  typeof given[1] === 'number' && (Array.isArray(given[2]) || subject === undefined || requestClass === 'read')
+const isNoOptions = (value) => isAbsent(value) || value === false || value === ''
 
 /**
- * Returns a copy of the options of a call. The methods of a class instance are not options, but its getters can be.
+ * Reports whether the arguments after the first come from a function such as map or forEach. Such a function passes an
+ * index or a key, often with the collection or its length. A stream passes a signal.
  *
- * @type {(options: unknown, argumentNames: string[]) => Record<string, unknown>}
+ * @type {(operation: Operation, given: unknown[], startsWithSubject: boolean) => boolean}
  */
-function copyOptions(options, argumentNames) {
-  /** @type {Record<string, unknown>} */
-  const copy = {}
-  if (isAbsent(options)) return copy
-  if (!isRecord(options)) throw new TypeError(`invalid options: expected an object, but got ${describeValue(options)}`)
-  if (isPlain(options)) return Object.assign(copy, options) // The spread syntax is several times slower on Node.js 20.
-  const ownFields = Object.keys(options).filter((name) => typeof options[name] !== 'function')
-  for (const name of [...ownFields, ...argumentNames]) copy[name] = options[name]
-  return copy
+function isCallback(operation, [first, second, third], startsWithSubject) {
+  const hasCollection = Array.isArray(third) || third instanceof Set || third instanceof Map
+  if (hasCollection) return !startsWithSubject || !isRecord(second)
+  if (typeof second === 'number') {
+    return typeof third === 'number' || (third === undefined && (!startsWithSubject || needsNoOptions(operation)))
+  }
+  return typeof first === 'object' && isRecord(second) && Object.keys(second).join() === 'signal'
 }
 
 /**
- * Returns a copy of the items of a batch, with a generated idempotency key where one is needed.
+ * Reports whether an operation is complete with its ID or SKU. For other operations, a lone number after that argument is
+ * more likely a quantity than an index.
+ *
+ * @type {(operation: Operation) => boolean}
+ */
+const needsNoOptions = ({ requestClass, subject, shape }) =>
+  requestClass === 'read' || shape === shapes.confirm || Object.keys(shape).every((name) => name === subject || name in headerFields)
+
+/** A request has either lines, or the SKU and quantity of a single line. The getter of one form often derives from the other. */
+const alternativeFields = new Map([['lines', 'sku'], ['sku', 'lines'], ['quantity', 'lines'], ['at_least', 'lines']])
+
+/**
+ * Returns the fields of a class instance, which include its getters for the fields of the API, but not its methods.
+ *
+ * @type {(instance: Record<string, unknown>, shape: Shape | null | undefined) => Record<string, unknown>}
+ */
+function fieldsOfInstance(instance, shape) {
+  const fields = Object.entries(instance)
+  for (const name of Object.keys(shape ?? {})) {
+    const alternative = alternativeFields.get(name)
+    const isDerived = alternative !== undefined && shape?.[alternative] !== undefined && Object.hasOwn(instance, alternative)
+    if (isDerived || Object.hasOwn(instance, name)) continue
+    const value = instance[name]
+    if (!isAbsent(value)) fields.push([name, value])
+  }
+  return Object.fromEntries(fields.filter(([, value]) => typeof value !== 'function'))
+}
+
+/**
+ * Returns a copy of a value that JSON carries unchanged, or throws if there is none.
+ *
+ * @param {string} name
+ * @param {unknown} given
+ * @param {Shape | null | undefined} shape
+ * @param { { isNullHarmless: boolean, ancestors: unknown[] } } state
+ * @returns {unknown}
+ */
+function toData(name, given, shape, state) {
+  if (isScalar(given)) return given
+  const value = typeof Object(given).toJSON === 'function' ? Object(given).toJSON(name) : given
+  const becomesNull = value === null || (typeof value === 'number' && !Number.isFinite(value)) // An invalid date returns null.
+  if (becomesNull && state.isNullHarmless) return null
+  if (!becomesNull && isScalar(value)) return value
+  if (!Array.isArray(value) && !isRecord(value)) throw new TypeError(`invalid ${name}: JSON cannot express ${describeValue(given)}`)
+  if (state.ancestors.includes(given)) throw new TypeError(`invalid ${name}: JSON cannot express a circular structure`)
+  state.ancestors.push(given)
+  const data = Array.isArray(value) ? Array.from(value, (element) => toData(name, element, shape, state)) : recordToData(value, shape, state)
+  state.ancestors.pop()
+  return data
+}
+
+/** @type {(record: Record<string, unknown>, shape: Shape | null | undefined, state: Parameters<typeof toData>[3]) => object} */
+function recordToData(record, shape, state) {
+  const data = isPlain(record) ? { ...record } : fieldsOfInstance(record, shape)
+  for (const name of Object.keys(data)) {
+    const value = data[name]
+    if (!isScalar(value) && value !== undefined) data[name] = toData(name, value, shape?.[name], state)
+  }
+  return data
+}
+
+/** @type {(value: unknown) => boolean} */
+const isScalar = (value) => typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value)
+
+/**
+ * Returns the items of a batch, with a generated idempotency key where one is needed.
  *
  * @type {(request: Record<string, unknown>, itemsField: string) => BatchItem[]}
  */
 function itemsOf(request, itemsField) {
-  const { [itemsField]: items, ...others } = JSON.parse(JSON.stringify({ ...request, signal: undefined }))
-  validateRequest(request)
-  const [unexpected] = Object.keys(others)
-  if (unexpected !== undefined) throw new TypeError(`unexpected option ${unexpected}: a batch has only ${itemsField}, and each item has its own fields`)
+  const unexpected = Object.keys(request).find((name) => name !== itemsField && name !== 'signal' && request[name] !== undefined)
+  if (unexpected) throw new TypeError(`unexpected option ${unexpected}: a batch has only ${itemsField}, and each item has its own fields`)
+  const items = request[itemsField]
   if (!Array.isArray(items) || !items.every(isRecord)) throw new TypeError(`invalid ${itemsField}: expected an array of objects`)
   return items.map(keyedItem)
 }
@@ -717,42 +842,8 @@ function itemsOf(request, itemsField) {
 const keylessActions = ['confirm', 'cancel', 'extend']
 
 /** @type {(item: BatchItem) => BatchItem} */
-function keyedItem(item) {
-  const hasKey = item.idempotency_key || typeof item.idempotency_key === 'number'
-  if (!hasKey && !keylessActions.includes(item.op ?? '')) item.idempotency_key = newKey()
-  return item
-}
-
-/**
- * Throws if JSON drops or changes a field of a request. Call it after JSON.stringify, which reports a circular structure.
- *
- * @type {(request: Record<string, unknown>) => void}
- */
-function validateRequest(request) {
-  for (const name of Object.keys(request)) {
-    const value = request[name]
-    if (value !== undefined && name !== 'signal') validateValue(name, value)
-  }
-}
-
-/** @type {(name: string, value: unknown) => void} */
-function validateValue(name, value) {
-  if (typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value)) return
-  if (typeof Object(value).toJSON === 'function') {
-    if (!isAbsent(Object(value).toJSON())) return // An invalid date returns null.
-  } else if (Array.isArray(value)) {
-    for (const element of value) validateValue(name, element)
-    return
-  } else if (isRecord(value)) {
-    for (const field of Object.keys(value)) {
-      const member = value[field]
-      const isMethod = typeof member === 'function' && !isPlain(value)
-      if (member !== undefined && !isMethod) validateValue(field, member)
-    }
-    return
-  }
-  throw new TypeError(`invalid ${name}: JSON cannot express ${describeValue(value)}`)
-}
+const keyedItem = (item) =>
+  item.idempotency_key || keylessActions.includes(item.op ?? '') ? item : Object.assign({}, item, { idempotency_key: newKey() })
 
 /**
  * Returns the text of a field that goes into the path, the query or a header.
@@ -760,7 +851,8 @@ function validateValue(name, value) {
  * @type {(name: string, value: unknown) => string}
  */
 function textOf(name, value) {
-  if (typeof value === 'number') return String(value)
+  const isCompositeKey = name === 'key' && Array.isArray(value) && value.length > 0 && value.every(isScalar)
+  if (typeof value === 'number' || isCompositeKey) return String(value)
   if (typeof value !== 'string') throw new TypeError(`invalid ${name}: expected a string, but got ${describeValue(value)}`)
   if (/\p{Surrogate}/u.test(value)) throw new TypeError(`invalid ${name}: the string is not valid Unicode`)
   return value
@@ -2024,377 +2116,330 @@ class SharedReads {
 class Stockade extends Client {
   /** @param {unknown[]} given */
   reserve(...given) {
-    const argumentNames = ['sku', 'quantity', 'lines', 'ttl_seconds', 'buyer_id', 'reference', 'wait_ms', 'key', 'at_least']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations', argumentNames, isKeyed: true, requestClass: 'demand', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/reservations', shape: shapes.reserve, isKeyed: true, requestClass: 'demand', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   findReservations(...given) {
-    const argumentNames = ['buyer', 'reference', 'limit', 'cursor', 'key', 'preorders', 'sku', 'ended', 'spelling']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/reservations', argumentNames, requestClass: 'read', fields: ['data', 'next_cursor'] }
+    const operation = { method: 'GET', path: '/v1/reservations', shape: shapes.findReservations, requestClass: 'read', fields: ['data', 'next_cursor'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   getReservation(...given) {
-    const argumentNames = ['id']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/reservations/{id}', subject: 'id', argumentNames, requestClass: 'read', fields: ['id', 'status'] }
+    const operation = { method: 'GET', path: '/v1/reservations/{id}', subject: 'id', shape: shapes.getReservation, requestClass: 'read', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   extend(...given) {
-    const argumentNames = ['id', 'ttl_seconds', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/extend', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/extend', subject: 'id', shape: shapes.extend, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   change(...given) {
-    const argumentNames = ['id', 'if_match', 'lines', 'buyer_id', 'reference', 'ttl_seconds', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/change', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/change', subject: 'id', shape: shapes.change, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   confirm(...given) {
-    const argumentNames = ['id', 'lines', 'key', 'if_match']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/confirm', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/confirm', subject: 'id', shape: shapes.confirm, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   cancel(...given) {
-    const argumentNames = ['id', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/cancel', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/cancel', subject: 'id', shape: shapes.cancel, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   cancelKey(...given) {
-    const argumentNames = ['idempotency_key', 'buyer_id']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/cancel', argumentNames, requestClass: 'action', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/reservations/cancel', shape: shapes.cancelKey, requestClass: 'action', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   reserveBatch(...given) {
-    const argumentNames = ['reservations']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/batch', argumentNames, requestClass: 'demand', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/reservations/batch', shape: shapes.reserveBatch, requestClass: 'demand', fields: ['id', 'status'] }
     return this.sendBatch(operation, { itemsField: 'reservations', resultField: 'reservation' }, given)
   }
 
   /** @param {unknown[]} given */
   actionsBatch(...given) {
-    const argumentNames = ['actions']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/actions/batch', argumentNames, requestClass: 'action', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/actions/batch', shape: shapes.actionsBatch, requestClass: 'action', fields: ['id', 'status'] }
     return this.sendBatch(operation, { itemsField: 'actions', resultField: 'reservation' }, given)
   }
 
   /** @param {unknown[]} given */
   listReservations(...given) {
-    const argumentNames = ['sku', 'buyer', 'older_than', 'limit', 'cursor', 'key']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus/{sku}/reservations', subject: 'sku', argumentNames, requestClass: 'read', fields: ['data', 'next_cursor'] }
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/reservations', subject: 'sku', shape: shapes.listReservations, requestClass: 'read', fields: ['data', 'next_cursor'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   release(...given) {
-    const argumentNames = ['sku', 'id', 'reason', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/reservations/{id}/release', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/reservations/{id}/release', subject: 'sku', shape: shapes.release, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   exchange(...given) {
-    const argumentNames = ['id', 'lines', 'instead_of', 'key', 'within_limit_group']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/exchange', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/exchange', subject: 'id', shape: shapes.exchange, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   ship(...given) {
-    const argumentNames = ['id', 'lines', 'key', 'happened_at']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/ship', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/ship', subject: 'id', shape: shapes.ship, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   cancelShipment(...given) {
-    const argumentNames = ['id', 'happened_at', 'lines', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/cancel-shipment', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/cancel-shipment', subject: 'id', shape: shapes.cancelShipment, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   return(...given) {
-    const argumentNames = ['id', 'lines', 'buyer_id', 'from', 'disposition', 'key', 'happened_at']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/reservations/{id}/return', subject: 'id', argumentNames, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/return', subject: 'id', shape: shapes.return, isKeyed: true, requestClass: 'action', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   shipSku(...given) {
-    const argumentNames = ['sku', 'sold_before', 'happened_at', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/ship', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/ship', subject: 'sku', shape: shapes.shipSku, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   joinWaitlist(...given) {
-    const argumentNames = ['sku', 'quantity', 'buyer_id', 'reference', 'ttl_seconds', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/waitlist', argumentNames, isKeyed: true, requestClass: 'demand', fields: ['id', 'status'] }
+    const operation = { method: 'POST', path: '/v1/waitlist', shape: shapes.joinWaitlist, isKeyed: true, requestClass: 'demand', fields: ['id', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   availability(...given) {
-    const argumentNames = ['sku', 'consistency', 'buyer_id']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus/{sku}/availability', subject: 'sku', argumentNames, requestClass: 'read', fields: ['sku', 'status'] }
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/availability', subject: 'sku', shape: shapes.availability, requestClass: 'read', fields: ['sku', 'status'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   listAvailability(...given) {
-    const argumentNames = ['prefix', 'limit', 'cursor', 'buyer_id']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/availability', argumentNames, requestClass: 'read', fields: ['data', 'next_cursor'] }
+    const operation = { method: 'GET', path: '/v1/availability', shape: shapes.listAvailability, requestClass: 'read', fields: ['data', 'next_cursor'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   availabilities(...given) {
-    const argumentNames = ['skus', 'buyer_id']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/availability', argumentNames, query: ['buyer_id'], requestClass: 'read', fields: ['data', 'unknown'] }
+    const operation = { method: 'POST', path: '/v1/availability', shape: shapes.availabilities, query: ['buyer_id'], requestClass: 'read', fields: ['data', 'unknown'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   admission(...given) {
-    const argumentNames = ['sku']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus/{sku}/admission', subject: 'sku', argumentNames, requestClass: 'read', fields: ['sku', 'admit'] }
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/admission', subject: 'sku', shape: shapes.admission, requestClass: 'read', fields: ['sku', 'admit'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   createPurchaseToken(...given) {
-    const argumentNames = ['sku', 'buyer_id', 'limit_group', 'allow_sold_out']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/tokens', argumentNames, requestClass: 'read', fields: ['token', 'expires_at'] }
+    const operation = { method: 'POST', path: '/v1/tokens', shape: shapes.createPurchaseToken, requestClass: 'read', fields: ['token', 'expires_at'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   events(...given) {
-    const argumentNames = ['after', 'sku']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/events', argumentNames, requestClass: 'internal', fields: [] }
+    const operation = { method: 'GET', path: '/v1/events', shape: shapes.events, requestClass: 'internal', fields: [] }
     return this.follow(operation, given)
   }
 
   /** @param {unknown[]} given */
   listSkus(...given) {
-    const argumentNames = ['prefix', 'limit', 'cursor', 'with', 'top', 'search', 'filter', 'time_zone']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus', argumentNames, requestClass: 'read', fields: ['data', 'next_cursor'] }
+    const operation = { method: 'GET', path: '/v1/skus', shape: shapes.listSkus, requestClass: 'read', fields: ['data', 'next_cursor'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   getSku(...given) {
-    const argumentNames = ['sku', 'consistency']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus/{sku}', subject: 'sku', argumentNames, requestClass: 'read', fields: ['sku', 'version'] }
+    const operation = { method: 'GET', path: '/v1/skus/{sku}', subject: 'sku', shape: shapes.getSku, requestClass: 'read', fields: ['sku', 'version'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   putSku(...given) {
-    const argumentNames = ['sku', 'if_match', 'if_none_match', 'on_hand', 'safety_stock', 'backorder_limit', 'low_at', 'max_per_reservation', 'max_per_buyer', 'default_ttl_seconds', 'max_ttl_seconds', 'late_confirm', 'sale_starts_at', 'sale_ends_at', 'watch', 'require_token', 'buyer_required', 'components', 'metadata', 'key', 'expected_at', 'limit_group', 'max_hold_seconds', 'tracked', 'draw_seconds']
     /** @type {Operation} */
-    const operation = { method: 'PUT', path: '/v1/skus/{sku}', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    const operation = { method: 'PUT', path: '/v1/skus/{sku}', subject: 'sku', shape: shapes.putSku, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   patchSku(...given) {
-    const argumentNames = ['sku', 'if_match', 'safety_stock', 'backorder_limit', 'low_at', 'max_per_reservation', 'max_per_buyer', 'default_ttl_seconds', 'max_ttl_seconds', 'late_confirm', 'sale_starts_at', 'sale_ends_at', 'watch', 'require_token', 'buyer_required', 'components', 'metadata', 'expected_at', 'limit_group', 'max_hold_seconds', 'tracked', 'draw_seconds']
     /** @type {Operation} */
-    const operation = { method: 'PATCH', path: '/v1/skus/{sku}', subject: 'sku', argumentNames, requestClass: 'action', fields: ['sku', 'version'] }
+    const operation = { method: 'PATCH', path: '/v1/skus/{sku}', subject: 'sku', shape: shapes.patchSku, requestClass: 'action', fields: ['sku', 'version'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   deleteSku(...given) {
-    const argumentNames = ['sku', 'if_match']
     /** @type {Operation} */
-    const operation = { method: 'DELETE', path: '/v1/skus/{sku}', subject: 'sku', argumentNames, requestClass: 'action', fields: null }
+    const operation = { method: 'DELETE', path: '/v1/skus/{sku}', subject: 'sku', shape: shapes.deleteSku, requestClass: 'action', fields: null }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   getSkus(...given) {
-    const argumentNames = ['skus']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/stock', argumentNames, requestClass: 'read', fields: ['data'] }
+    const operation = { method: 'POST', path: '/v1/stock', shape: shapes.getSkus, requestClass: 'read', fields: ['data'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   pause(...given) {
-    const argumentNames = ['sku', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/pause', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/pause', subject: 'sku', shape: shapes.pause, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   resume(...given) {
-    const argumentNames = ['sku', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/resume', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/resume', subject: 'sku', shape: shapes.resume, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   restock(...given) {
-    const argumentNames = ['sku', 'quantity', 'reference', 'key', 'happened_at']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/restock', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/restock', subject: 'sku', shape: shapes.restock, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   adjust(...given) {
-    const argumentNames = ['sku', 'delta', 'reason', 'key', 'happened_at', 'allow_negative']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/adjust', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/adjust', subject: 'sku', shape: shapes.adjust, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   count(...given) {
-    const argumentNames = ['sku', 'counted', 'booked', 'reason', 'key', 'counted_at']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/count', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/count', subject: 'sku', shape: shapes.count, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   countsBatch(...given) {
-    const argumentNames = ['counts']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/counts/batch', argumentNames, requestClass: 'action', fields: ['sku', 'version'] }
+    const operation = { method: 'POST', path: '/v1/counts/batch', shape: shapes.countsBatch, requestClass: 'action', fields: ['sku', 'version'] }
     return this.sendBatch(operation, { itemsField: 'counts', resultField: 'sku' }, given)
   }
 
   /** @param {unknown[]} given */
   move(...given) {
-    const argumentNames = ['sku', 'to_sku', 'quantity', 'back_at', 'key']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/skus/{sku}/move', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/move', subject: 'sku', shape: shapes.move, isKeyed: true, requestClass: 'action', fields: ['sku', 'version'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   changeSkus(...given) {
-    const argumentNames = ['dry_run', 'skus', 'prefix', 'search', 'filter', 'all', 'without', 'expect', 'paused', 'rules', 'delta', 'sold_before', 'reference', 'key', 'list_rejected', 'allow_negative', 'delete', 'happened_at']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/bulk', argumentNames, isKeyed: true, query: ['dry_run', 'list_rejected'], requestClass: 'action', fields: ['done', 'total'] }
+    const operation = { method: 'POST', path: '/v1/bulk', shape: shapes.changeSkus, isKeyed: true, query: ['dry_run', 'list_rejected'], requestClass: 'action', fields: ['done', 'total'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   undoChange(...given) {
-    const argumentNames = ['id', 'key', 'dry_run', 'list_rejected']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/bulk/undo', argumentNames, isKeyed: true, query: ['dry_run', 'list_rejected'], requestClass: 'action', fields: ['done', 'total'] }
+    const operation = { method: 'POST', path: '/v1/bulk/undo', shape: shapes.undoChange, isKeyed: true, query: ['dry_run', 'list_rejected'], requestClass: 'action', fields: ['done', 'total'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   getBuyer(...given) {
-    const argumentNames = ['sku', 'buyer']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus/{sku}/buyers/{buyer}', subject: 'sku', argumentNames, requestClass: 'read', fields: ['sku', 'buyer_id'] }
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/buyers/{buyer}', subject: 'sku', shape: shapes.getBuyer, requestClass: 'read', fields: ['sku', 'buyer_id'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   resetBuyer(...given) {
-    const argumentNames = ['sku', 'buyer']
     /** @type {Operation} */
-    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/buyers/{buyer}', subject: 'sku', argumentNames, requestClass: 'action', fields: null }
+    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/buyers/{buyer}', subject: 'sku', shape: shapes.resetBuyer, requestClass: 'action', fields: null }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   resetBuyers(...given) {
-    const argumentNames = ['sku', 'key']
     /** @type {Operation} */
-    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/buyers', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku'] }
+    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/buyers', subject: 'sku', shape: shapes.resetBuyers, isKeyed: true, requestClass: 'action', fields: ['sku'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   clearWaitlist(...given) {
-    const argumentNames = ['sku', 'key']
     /** @type {Operation} */
-    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/waitlist', subject: 'sku', argumentNames, isKeyed: true, requestClass: 'action', fields: ['sku', 'canceled'] }
+    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/waitlist', subject: 'sku', shape: shapes.clearWaitlist, isKeyed: true, requestClass: 'action', fields: ['sku', 'canceled'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   eraseBuyer(...given) {
-    const argumentNames = ['buyer_id']
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/buyers/erase', argumentNames, requestClass: 'action', fields: ['erased', 'silent'] }
+    const operation = { method: 'POST', path: '/v1/buyers/erase', shape: shapes.eraseBuyer, requestClass: 'action', fields: ['erased', 'silent'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   listSales(...given) {
-    const argumentNames = ['since', 'until', 'limit', 'cursor', 'time_zone']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/sales', argumentNames, requestClass: 'read', fields: ['since', 'until'] }
+    const operation = { method: 'GET', path: '/v1/sales', shape: shapes.listSales, requestClass: 'read', fields: ['since', 'until'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   getHistory(...given) {
-    const argumentNames = ['sku', 'since', 'until', 'step', 'time_zone']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/skus/{sku}/history', subject: 'sku', argumentNames, requestClass: 'read', fields: ['sku', 'since'] }
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/history', subject: 'sku', shape: shapes.getHistory, requestClass: 'read', fields: ['sku', 'since'] }
     return this.send(operation, given)
   }
 
   /** @param {unknown[]} given */
   listNotes(...given) {
-    const argumentNames = ['since', 'until', 'sku', 'limit', 'cursor', 'time_zone']
     /** @type {Operation} */
-    const operation = { method: 'GET', path: '/v1/diary', argumentNames, requestClass: 'read', fields: ['data', 'next_cursor'] }
+    const operation = { method: 'GET', path: '/v1/diary', shape: shapes.listNotes, requestClass: 'read', fields: ['data', 'next_cursor'] }
     return this.send(operation, given)
   }
 
@@ -2497,12 +2542,11 @@ const headerFields = { key: 'Idempotency-Key', if_match: 'If-Match', if_none_mat
  *
  * @param {string} method
  * @param {string} path
- * @param {Record<string, unknown>} request
+ * @param {object} request
  * @param {Operation['query']} [query]
  */
 function compose(method, path, request, query) {
   const fields = JSON.parse(JSON.stringify({ ...request, signal: undefined })) // This drops undefined fields.
-  validateRequest(request)
   return distributeFields(method, path, fields, query)
 }
 

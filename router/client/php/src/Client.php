@@ -281,7 +281,8 @@ abstract class Client
     {
         $item = \array_filter($item, fn (mixed $value): bool => $value !== null);
         $key = $item['idempotency_key'] ?? '';
-        if ($key === false || \is_int($key) || $key instanceof \Stringable) {
+        $isNumber = \is_int($key) || \is_float($key) && \is_finite($key);
+        if ($key === false || $isNumber || $key instanceof \Stringable) {
             $key = (string) $key;
         }
         if (!\is_string($key)) {
@@ -615,7 +616,7 @@ abstract class Client
         }
         $body = \json_encode((object) $rest, \JSON_THROW_ON_ERROR);
         if ($rest && \str_contains($body, '{}')) {
-            \array_walk_recursive($rest, self::rejectOpaqueObject(...));
+            self::rejectOpaqueObjects($rest);
         }
         return [$path, $headers, $body];
     }
@@ -632,13 +633,25 @@ abstract class Client
         }
     }
 
-    /** Throws for an object whose content JSON drops, such as a closure or a generator. */
-    private static function rejectOpaqueObject(mixed $value, int|string $name): void
+    /**
+     * Throws if the fields contain an object whose content JSON drops, such as a closure or a generator.
+     *
+     * @param array<mixed> $fields
+     */
+    private static function rejectOpaqueObjects(array $fields): void
     {
-        $hasJsonForm = $value instanceof \stdClass || $value instanceof \ArrayObject || $value instanceof \JsonSerializable;
-        if (\is_object($value) && !$hasJsonForm && \json_encode($value) === '{}') {
-            $type = \get_debug_type($value);
-            throw new \InvalidArgumentException("invalid $name: JSON cannot express a value of type $type, so pass an array");
+        foreach ($fields as $name => $value) {
+            if ($value instanceof \JsonSerializable) {
+                $data = $value->jsonSerialize();
+                self::rejectOpaqueObjects($data === $value ? \get_object_vars($value) : [$name => $data]);
+            } elseif (\is_array($value) || $value instanceof \stdClass || $value instanceof \ArrayObject) {
+                self::rejectOpaqueObjects((array) $value);
+            } elseif (\is_object($value) && \json_encode($value) === '{}') {
+                $type = \get_debug_type($value);
+                throw new \InvalidArgumentException("invalid $name: JSON cannot express a value of type $type, so pass an array");
+            } elseif (\is_object($value)) {
+                self::rejectOpaqueObjects(\get_object_vars($value));
+            }
         }
     }
 

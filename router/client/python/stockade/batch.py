@@ -10,7 +10,7 @@ from .attempt import Attempt
 from .call import Call, queue_timeout
 from .combine import KEYLESS_ACTIONS, results_of
 from .keys import new_key
-from .protocol import Answer, Route, StockadeError, compose, encode_json, has_fields, is_missing_key
+from .protocol import Answer, Route, StockadeError, compose, encode_json, has_fields
 
 Value = TypeVar("Value")
 
@@ -48,7 +48,7 @@ class Batch(Call):
         self._items: list[dict[str, Any]] = items
         self._generated_keys: set[str] = set()
         for item in self._items:
-            if is_missing_key(item.get("idempotency_key")) and item.get("op") not in KEYLESS_ACTIONS:
+            if not item.get("idempotency_key") and item.get("op") not in KEYLESS_ACTIONS:
                 item["idempotency_key"] = new_key()
                 self._generated_keys.add(item["idempotency_key"])
         super().__init__(route, wait=max((item.get("wait_ms") or 0 for item in self._items), default=0) / 1000)

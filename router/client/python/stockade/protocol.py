@@ -6,6 +6,7 @@ import base64
 import json
 import math
 import re
+from enum import Enum
 from functools import cache
 from typing import TYPE_CHECKING, Any, Literal, Mapping, NamedTuple, Optional, Sequence
 from urllib.parse import quote, urlencode
@@ -17,6 +18,8 @@ if TYPE_CHECKING:
 
 HEADERS = {"key": "Idempotency-Key", "if_match": "If-Match", "if_none_match": "If-None-Match"}
 PLAIN_SEGMENT = re.compile(r"[A-Za-z0-9_-]+")  # Such a path segment needs no encoding.
+# The str of these types is a stable key. It must not change, so that a retry after an upgrade has the same key.
+KEY_TYPES: tuple[type, ...] = (str, bytes, bytearray, tuple, list)
 RETRY_LATER_STATUSES = (408, 429, 503)  # A node asks for a retry of a request that it did not execute.
 SERVED_ITEM = re.compile(rb'"status":(20[01]|409)\b')  # A leader has decided such an item of a batch.
 ITEM_RETRY_AFTER = 1.0  # Items have no Retry-After header. Nodes send this number of seconds to a single request.
@@ -99,9 +102,9 @@ class Request(NamedTuple):
 def compose(route: Route, given: Mapping[str, Any]) -> Request:
     """Distributes the fields of a request over the path, the query, the headers and the body."""
     rest = {name.rstrip("_"): value for name, value in given.items()}
-    if route.keyed and is_missing_key(rest.get("key")):
-        rest["key"] = new_key()
-    if rest.get("key") is None:
+    if route.keyed:
+        rest["key"] = rest.get("key") or new_key()
+    elif rest.get("key") is None:
         rest.pop("key", None)
     url = route.path
     try:
@@ -110,7 +113,7 @@ def compose(route: Route, given: Mapping[str, Any]) -> Request:
         if route.method == "GET":
             return Request(route, url + query_string(rest), {}, None, 0)
         if route.query:
-            url += query_string({name: text_of(name, value) for name in route.query if (value := rest.pop(name, None)) is not None})
+            url += query_string({name: write_parameter(name, rest.pop(name, None)) for name in route.query})
     except UnicodeEncodeError as cause:
         raise unbuildable(f"{cause.object!r} is not valid Unicode; correct the argument").error(key=rest.get("key")) from cause
     headers = {header: text_of(name, rest.pop(name)) for name, header in HEADERS.items() if name in rest}
@@ -118,27 +121,34 @@ def compose(route: Route, given: Mapping[str, Any]) -> Request:
     return Request(route, url, headers, body, rest.get("wait_ms", 0) / 1000)
 
 
-def is_missing_key(key: object) -> bool:
-    """Reports whether an idempotency key is absent or empty. The number 0 is a key, as other numbers are."""
-    return not key and type(key) is not int
-
-
 def text_of(name: str, value: object) -> str:
     """Returns the text of an argument for the path, the query or a header. A number or a UUID is as good as a string."""
     if type(value) is str:
         return value
+    if name == "key" and isinstance(value, KEY_TYPES):
+        return str(value)
     if isinstance(value, (int, float)):
         has_text = not isinstance(value, bool) and math.isfinite(value)
     else:  # Without a method of its own, str returns Python's notation for the value.
         has_text = type(value).__str__ is not object.__str__ and not isinstance(value, (bytes, bytearray))
     if not has_text:
         raise TypeError(f"invalid {name}: expected a string, but got {value!r}")
-    return str(value)
+    return str(without_enum(value))
+
+
+def without_enum(value: Any) -> Any:
+    """Returns the text of a member of a string enumeration, as JSON does. Its str is the member's name instead."""
+    return value.value if isinstance(value, Enum) and isinstance(value, str) else value
+
+
+def write_parameter(name: str, value: object) -> object:
+    """Returns the value of a query parameter of a request with a body."""
+    return value if value is None or isinstance(value, bytes) else text_of(name, value)
 
 
 def query_string(fields: Mapping[str, Any]) -> str:
     """Encodes a query. It omits None, which a node would take for the text "None", such as a buyer of that name."""
-    query = urlencode({name: value for name, value in fields.items() if value is not None})
+    query = urlencode({name: without_enum(value) for name, value in fields.items() if value is not None})
     return f"?{query}" if query else ""
 
 
