@@ -217,4 +217,5 @@ func (s *monthShop) deleteAndCreateAgain() {
 	apitest.MustCall(s.t, http.StatusNoContent, http.MethodDelete, s.node.Ops, "/v1/skus/"+monthDeleted, "", nil)
 	s.move("deleted", monthUnits{monthDeleted: s.stock[monthDeleted].onHand}, -1)
 	s.create(monthDeleted, monthStock{onHand: 200, safetyStock: 5}, monthBody{})
+	s.restock(monthDeleted, 1) // The creation adds no row to the history, so the day could otherwise end with the deleted SKU.
 }
