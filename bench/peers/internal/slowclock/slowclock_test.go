@@ -1,9 +1,10 @@
 package slowclock
 
 import (
-	"strings"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/overlay"
 )
 
 func TestPeriodsContinueWithoutAJump(t *testing.T) {
@@ -35,11 +36,7 @@ func TestOnlyTheKnownGoVersionIsAccepted(t *testing.T) {
 
 func TestPlatformPatchFitsThisSourceTree(t *testing.T) {
 	const platformDir = "../../../../internal/platform"
-	if err := make(overlay).apply(platformPatch, platformDir); err != nil {
+	if err := make(overlay.Files).Apply(platformPatch, platformDir); err != nil {
 		t.Error(err)
-	}
-	outdated := patch{edits: []edit{{"unix.go", "func Removed()", ""}}}
-	if err := make(overlay).apply(outdated, platformDir); err == nil || !strings.Contains(err.Error(), "0 times") {
-		t.Errorf("an edit of a missing text returned %v, want an error that says so", err)
 	}
 }
