@@ -43,16 +43,31 @@ type httpResponse struct {
 	importID string
 }
 
-// call sends one request to the data port or the admin port of the host. It returns errConnectionRefused if no node
-// is running, and errNoResponse if the request times out or the node ends or is paused.
+// httpRequest is a request for one host. Only the method and the path are required.
+type httpRequest struct {
+	admin        bool // whether the request goes to the admin port
+	method, path string
+	body         any
+	key          string
+	ifMatch      string
+	requestID    string
+}
+
+// call is send for a request that has no other header than its idempotency key.
 func (h *host) call(admin bool, method, path, key string, body any) (httpResponse, error) {
+	return h.send(httpRequest{admin: admin, method: method, path: path, key: key, body: body})
+}
+
+// send sends one request to the host. It returns errConnectionRefused if no node is running, and errNoResponse if the
+// request times out or the node ends or is paused.
+func (h *host) send(req httpRequest) (httpResponse, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	h.mu.Lock()
 	handler := h.dataHandler
 	down := h.down
 	paused := h.paused
-	if admin {
+	if req.admin {
 		handler = h.adminHandler
 	}
 	h.mu.Unlock()
@@ -60,22 +75,25 @@ func (h *host) call(admin bool, method, path, key string, body any) (httpRespons
 		return httpResponse{}, errConnectionRefused
 	}
 	var payload bytes.Buffer
-	if body != nil {
-		if err := json.NewEncoder(&payload).Encode(body); err != nil {
+	if req.body != nil {
+		if err := json.NewEncoder(&payload).Encode(req.body); err != nil {
 			return httpResponse{}, err
 		}
 	}
-	r := httptest.NewRequestWithContext(ctx, method, "http://"+h.name+path, &payload)
-	if body != nil {
+	r := httptest.NewRequestWithContext(ctx, req.method, "http://"+h.name+req.path, &payload)
+	if req.body != nil {
 		r.Header.Set("Content-Type", "application/json")
 	}
-	if key != "" {
-		r.Header.Set("Idempotency-Key", key)
+	for name, value := range map[string]string{"Idempotency-Key": req.key, "If-Match": req.ifMatch, "Request-Id": req.requestID} {
+		if value != "" {
+			r.Header.Set(name, value)
+		}
 	}
 	responses := make(chan httpResponse, 1)
 	go func() {
 		w := httptest.NewRecorder()
 		handler.ServeHTTP(w, r)
+		h.cluster.trace.add("%s responds to %s %s with %d %q", h.name, req.method, req.path, w.Code, w.Body.Bytes())
 		responses <- httpResponse{
 			status: w.Code, body: w.Body.Bytes(),
 			replayed: w.Header().Get("Idempotent-Replayed") == "true", importID: w.Header().Get("Import-Id"),
@@ -151,10 +169,8 @@ func (c *client) sendWithRetries(req request) (checker.Response, error) {
 			resp = httpResponse{}
 		}
 		got := checker.ParseResponse(req.Kind, resp.status, resp.body)
-		recorded := got
-		recorded.Expires = toVirtualTime(got.Expires)
-		attempt.End(recorded)
-		endTargetCall(recorded)
+		attempt.End(got)
+		endTargetCall(got)
 		attemptLog = append(attemptLog, fmt.Sprintf("%.3f s at %s: %d %s %v", time.Since(c.sim.startedAt).Seconds(), h.name, resp.status, resp.body, err))
 		if got.Outcome != checker.Unknown && got.Outcome != checker.NotExecuted {
 			if c.sim.scarce && got.Outcome == checker.InsufficientStock && !req.keyless && req.Kind != checker.Change {

@@ -38,6 +38,10 @@ type cluster struct {
 	hosts       []*host
 	routers     []*host      // the hosts of standalone routers
 	lostSectors atomic.Int64 // disk sectors lost in power failures
+	trace       *trace       // nil unless the test compares runs
+	// recordsHistory makes the hosts run the sales history and the audit log.
+	recordsHistory bool
+	auditFailures  auditFailures
 
 	mu              sync.Mutex // guards the following fields
 	rand            *rand.Rand // for the network, the disks and the clocks
@@ -84,7 +88,9 @@ func (c *cluster) addInitialHosts(count int) {
 func (c *cluster) randomDuration(longest func() time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Duration(c.rand.Int64N(int64(longest())))
+	duration := time.Duration(c.rand.Int64N(int64(longest())))
+	c.trace.add("a packet or an fsync takes %v", duration)
+	return duration
 }
 
 // randomNetworkDelay returns the delay of one packet.
@@ -105,12 +111,14 @@ func (c *cluster) setMaxDelays(delay, sync time.Duration) {
 	c.maxNetworkDelay, c.maxSyncDelay = delay, sync
 }
 
-// openAll concurrently starts the node of every member that has none running.
-func (c *cluster) openAll() error {
-	members := c.members()
-	errs := make([]error, len(members))
+// openAll starts the node of every member that has none running.
+func (c *cluster) openAll() error { return openStopped(c.members()) }
+
+// openStopped concurrently starts a node on each of the hosts that has none running.
+func openStopped(hosts []*host) error {
+	errs := make([]error, len(hosts))
 	var wg sync.WaitGroup
-	for i, h := range members {
+	for i, h := range hosts {
 		wg.Go(func() {
 			if h.runningNode() == nil {
 				errs[i] = h.open()
@@ -137,6 +145,7 @@ func (c *cluster) close() {
 	}
 	for _, h := range c.routers {
 		if h.router != nil {
+			h.history.close()
 			h.router.Close()
 		}
 	}

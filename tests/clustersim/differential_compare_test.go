@@ -125,7 +125,7 @@ func (c *comparison) runStep(step scriptStep) {
 	c.before = c.after
 	for _, call := range step {
 		if _, retried := c.callTimes[call.number]; !retried {
-			c.callTimes[call.number] = wallNow().Add(-settleTime / 3)
+			c.callTimes[call.number] = time.Now().Add(-settleTime / 3)
 		}
 		if call.request().MaxPerBuyer > 0 {
 			c.everLimited[path.Base(call.path)] = true

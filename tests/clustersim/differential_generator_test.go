@@ -115,13 +115,13 @@ func (g *callGenerator) split() scriptStep { return scriptStep{g.withNumber(post
 // step returns the next random step.
 func (g *callGenerator) step(state shopState) scriptStep {
 	g.state = state
-	call := g.randomCall()
+	call := g.randomCallOf(callKinds)
 	if waiter, ok := g.waiterFor(call); ok && g.chance(50) {
 		return scriptStep{g.withNumber(waiter), g.withNumber(call)}
 	}
 	step := scriptStep{g.withNumber(call)}
 	for len(step) < maxCallsPerStep && g.takesEffectAtOnce(call) && g.chance(40) {
-		call = g.randomCall()
+		call = g.randomCallOf(callKinds)
 		step = append(step, g.withNumber(call))
 	}
 	return step
@@ -173,17 +173,17 @@ func (g *callGenerator) waiterFor(call scriptCall) (scriptCall, bool) {
 	return scriptCall{}, false
 }
 
-func (g *callGenerator) randomCall() scriptCall {
+func (g *callGenerator) randomCallOf(kinds []callKind) scriptCall {
 	total := 0
-	for _, kind := range callKinds {
+	for _, kind := range kinds {
 		total += kind.weight
 	}
 	for {
 		index := 0
-		for draw := g.rand.IntN(total); draw >= callKinds[index].weight; index++ {
-			draw -= callKinds[index].weight
+		for draw := g.rand.IntN(total); draw >= kinds[index].weight; index++ {
+			draw -= kinds[index].weight
 		}
-		kind := callKinds[index]
+		kind := kinds[index]
 		if kind.feature != "" && !g.features[kind.feature] {
 			continue
 		}
@@ -549,7 +549,7 @@ func (g *callGenerator) uses(feature string, percent int) bool {
 	return g.features[feature] && g.chance(percent)
 }
 
-func oneOf[T any](g *callGenerator, values ...T) T { return values[g.rand.IntN(len(values))] }
+func oneOf[T any](g *callGenerator, values ...T) T { return pick(g.rand, values...) }
 
 // skusIn returns the SKUs that have units in a list of lines.
 func skusIn(d document, list string) []string {

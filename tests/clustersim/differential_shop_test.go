@@ -45,7 +45,7 @@ type shopCluster struct {
 	mu       sync.Mutex     // guards the following fields
 	requests int            // sent so far; the nodes take turns
 	ids      map[int]string // reservation IDs, by the number of the call that created the reservation
-	expiries []time.Time    // of all reservations, in virtual time
+	expiries []time.Time    // of all reservations
 }
 
 // openShop starts a cluster. Its hash secret is fixed, so that a script reaches the same shards in every run.
@@ -65,7 +65,10 @@ func openShop(t *testing.T, nodes, shards, activeShards int) *shopCluster {
 	}
 	<-time.After(time.Second) // All nodes learn the secret.
 	for _, h := range c.hosts {
-		h.dataHandler, h.adminHandler = newHandlers(h.runningNode(), h.runningNode().Dispatcher(), c.baseConfig.Logger)
+		n := h.runningNode()
+		h.mu.Lock()
+		h.setHandlers(n, n.Dispatcher())
+		h.mu.Unlock()
 	}
 	return &shopCluster{cluster: c, ids: map[int]string{}}
 }
@@ -127,7 +130,7 @@ func (s *shopCluster) send(call scriptCall) document {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.ids[call.number] = reservation.ID
-		s.expiries = append(s.expiries, toVirtualTime(reservation.ExpiresAt.Time()))
+		s.expiries = append(s.expiries, reservation.ExpiresAt.Time())
 	}
 	return documentOf(response)
 }

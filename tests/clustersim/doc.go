@@ -7,7 +7,8 @@
 // Clients create reservations while faults are injected. At the end, their responses are checked against the state
 // of the cluster.
 //
-// The seed (TEST_SEED) determines all random choices, but not the order of goroutines that are ready at
-// the same time. A failing seed can therefore need several attempts to fail again. In contrast, TestProtocol in
-// shard/leader/waitqueue repeats a seed exactly.
+// In an ordinary build, the seed (TEST_SEED) determines the random choices, but not the order of goroutines that are
+// ready at the same time. "make replay" builds TestRandomFaults with a patched runtime (./replayoverlay), in which the
+// seed determines that order too. That runtime preempts no goroutine, so only the ordinary build and the race
+// detector find bugs that need a preemption.
 package clustersim

@@ -11,39 +11,30 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// injectFaultsAndDoubleFailures is injectFaults for five replicas. It replaces two thirds of the faults with a smaller
-// number of double failures, so that a run takes about as long as with three replicas.
-func (sim *simulation) injectFaultsAndDoubleFailures(rng *rand.Rand) {
-	const faultsPerDoubleFailure = 8
-	for range sim.faultCount / faultsPerDoubleFailure {
-		sim.failTwoHosts(rng)
-	}
-	sim.faultCount /= 3
-	sim.injectFaults(rng)
-}
+// doubleFailure is a fault that only a cluster with five replicas tolerates.
+var doubleFailure = fault{name: "two hosts fail", inject: failTwoHosts, losesData: true}
 
-// failTwoHosts fails the leader of a shard and a second host. The other three hosts must sell before either is repaired.
-func (sim *simulation) failTwoHosts(rng *rand.Rand) {
-	sim.waitUntilHealthy()
+// failTwoHosts fails the leader of a shard and a second host. The other hosts must sell before either is repaired.
+func failTwoHosts(sim *simulation, rng *rand.Rand) (func() error, error) {
+	sim.waitUntilSettled()
 	first := sim.waitForLeader(rng.IntN(defaultShards))
-	others := slices.DeleteFunc(slices.Clone(sim.hosts), func(h *host) bool { return h == first })
+	others := slices.DeleteFunc(sim.members(), func(h *host) bool { return h == first })
 	rng.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 	second, survivors := others[0], others[1:]
 
 	repairFirst := sim.failHost(first, rng)
 	if rng.IntN(2) == 0 { // The second failure can interrupt the election.
-		<-time.After(time.Duration(rng.Int64N(int64(time.Second))))
+		sleepUpTo(rng, time.Second)
 	}
 	repairSecond := sim.failHost(second, rng)
-	sim.faultCounts["two hosts fail"]++
 	sim.waitUntilLedBy(survivors)
 	sim.waitForProgress()
 
 	sim.logf("both hosts are repaired")
 	repairFirst()
 	repairSecond()
-	sim.restartStoppedNodes()
-	sim.waitForPlacement()
+	sim.waitUntilSettled()
+	return noHeal, nil
 }
 
 // failHost takes a host out of service in a random way. It returns a function that prepares the host for
@@ -73,8 +64,7 @@ func (sim *simulation) failHost(h *host, rng *rand.Rand) (repair func()) {
 		return func() { check(os.RemoveAll(filepath.Join(h.dir(), clusterconfig.WALDir))) }
 	default:
 		sim.logf("%s loses its disk", h.name)
-		check(h.kill())
-		h.dirGeneration, h.disk = h.dirGeneration+1, h.newDisk()
+		check(h.loseDisk())
 		return func() { sim.changeMember(clusterconfig.Replace, h) }
 	}
 }

@@ -23,7 +23,7 @@ type drawEntrant struct {
 
 // scheduleDraw returns the policy of a SKU whose draw of ten minutes starts in a minute.
 func scheduleDraw(units int) jsonObject {
-	starts := api.TimeOf(wallNow().Add(time.Minute))
+	starts := api.TimeOf(time.Now().Add(time.Minute))
 	return jsonObject{"on_hand": units, "max_per_buyer": 1, "sale_starts_at": starts, "draw_seconds": 600}
 }
 

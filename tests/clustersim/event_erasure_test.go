@@ -179,7 +179,7 @@ func (sim *simulation) buyersOnDisk(dir string) (buyers []string) {
 	log := slog.New(slog.DiscardHandler)
 	buffer := events.NewLog(0)
 	buffer.Reset(math.MaxUint32)
-	store := eventstore.New(eventstore.Config{Limits: eventstore.DefaultLimits(), Files: wal.OS{}, Now: wallNow, Log: log})
+	store := eventstore.New(eventstore.Config{Limits: eventstore.DefaultLimits(), Files: wal.OS{}, Now: time.Now, Log: log})
 	history := store.NewHistory(eventstore.HistoryConfig{
 		Dir: copied, Buffer: buffer, Enabled: func() bool { return false }, ReplayUntil: math.MaxUint32, Log: log,
 	})

@@ -37,7 +37,7 @@ func TestEventLatency(t *testing.T) {
 			<-time.After(pause)
 			reservation := shop.reserve(1)
 			due["reservation.reserved "+reservation.ID] = time.Now()
-			due["reservation.expired "+reservation.ID] = toVirtualTime(reservation.ExpiresAt.Time())
+			due["reservation.expired "+reservation.ID] = reservation.ExpiresAt.Time()
 		}
 		<-time.After(10 * time.Second)
 

@@ -85,7 +85,7 @@ type eventReader struct {
 	header          http.Header
 	status          int
 	partialLine     []byte
-	mu              sync.Mutex // guards eventIDsByShard while the reader runs
+	mu              sync.Mutex // guards eventIDsByShard and reservations while the reader runs
 	eventIDsByShard map[string][]string
 	buyerIDs        []string // of all reservation events
 	reservations    map[string]api.Reservation
@@ -107,6 +107,13 @@ func (e *eventReader) receivedIDs() map[string][]string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return maps.Clone(e.eventIDsByShard)
+}
+
+// reservation returns a reservation as the events so far describe it. It may be called while the reader runs.
+func (e *eventReader) reservation(id string) api.Reservation {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.reservations[id]
 }
 
 // follow reads events until ctx ends. It switches to a random host every few seconds, and when its host goes down.

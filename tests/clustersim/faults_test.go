@@ -22,41 +22,114 @@ import (
 // restarts any nodes that have exited.
 type fault struct {
 	name   string
-	inject func(r *simulation, d *rand.Rand) (mend func() error, err error)
+	inject func(sim *simulation, rng *rand.Rand) (heal func() error, err error)
+	// losesData marks a fault that the cluster tolerates only while there is no other fault, and no replica moves.
+	losesData bool
 }
 
 const clockJumpFault = "a clock jumps"
 
-// allFaults lists the faults that injectFaults chooses from. Several can be active at once.
+// allFaults lists the faults that every cluster tolerates.
 var allFaults = []fault{
-	{"a host is partitioned", isolateHost},
-	{"a link is cut in one direction", cutLinkOneWay},
-	{"a link is cut", cutLink},
-	{"connections break", breakConnections},
-	{"the network is slow", slowNetworkAndDisks},
-	{"a host is paused", pauseHost},
-	{"processes are killed", killRandomNodes},
-	{"hosts lose power", losePower},
-	{"a node is stopped", stopRandomNode},
-	{"disks are slow", slowDisks},
-	{"a disk stalls", stallDisk},
-	{"fsyncs fail", failSyncs},
-	{"a disk is full", fillDisk},
-	{clockJumpFault, jumpClock},
-	{"a file is damaged", damageFile},
+	{name: "a host is partitioned", inject: isolateHost},
+	{name: "a link is cut in one direction", inject: cutLinkOneWay},
+	{name: "a link is cut", inject: cutLink},
+	{name: "connections break", inject: breakConnections},
+	{name: "the network is slow", inject: slowNetworkAndDisks},
+	{name: "a host is paused", inject: pauseHost},
+	{name: "processes are killed", inject: killRandomNodes},
+	{name: "hosts lose power", inject: losePower},
+	{name: "a node is stopped", inject: stopRandomNode},
+	{name: "disks are slow", inject: slowDisks},
+	{name: "a disk stalls", inject: stallDisk},
+	{name: "fsyncs fail", inject: failSyncs},
+	{name: "a disk is full", inject: fillDisk},
+	{name: clockJumpFault, inject: jumpClock},
+	{name: "a file is damaged", inject: damageFile, losesData: true},
+}
+
+// maxFaultsAtOnce is the size of the largest group of faults.
+const maxFaultsAtOnce = 3
+
+// injectFaults injects faultCount random faults in groups. After each group, it heals the faults and waits for progress.
+func (sim *simulation) injectFaults(rng *rand.Rand) {
+	for injected := 0; injected < sim.faultCount && !sim.t.Failed(); {
+		heals := sim.startFaults(rng, allFaults, 1+rng.IntN(maxFaultsAtOnce))
+		injected += len(heals)
+		sim.endFaults(rng, heals)
+	}
+}
+
+// startFaults starts up to count random faults, and lets them last for a few seconds. It returns the functions that heal
+// them.
+func (sim *simulation) startFaults(rng *rand.Rand, kinds []fault, count int) (heals []func() error) {
+	sim.faultyHosts = nil
+	for range count {
+		f := kinds[rng.IntN(len(kinds))]
+		if f.losesData && len(heals) > 0 {
+			continue
+		}
+		heal, err := f.inject(sim, rng)
+		if err != nil {
+			sim.t.Errorf("injecting the fault %q failed: %v", f.name, err)
+			break
+		}
+		sim.faultCounts[f.name]++
+		heals = append(heals, heal)
+		if f.losesData {
+			break
+		}
+		sleepUpTo(rng, time.Second)
+	}
+	sleepUpTo(rng, 4*time.Second)
+	return heals
+}
+
+// endFaults heals faults, restarts the stopped nodes, and waits for progress.
+func (sim *simulation) endFaults(rng *rand.Rand, heals []func() error) {
+	sim.logf("the faults end")
+	healedAt, before := time.Now(), sim.progressCounters()
+	for _, heal := range heals {
+		if err := heal(); err != nil {
+			sim.t.Error(err)
+			return
+		}
+	}
+	sim.restartStoppedNodes()
+	sim.waitForProgressSince(healedAt, before)
+	sleepUpTo(rng, 2*time.Second)
+}
+
+// sleepUpTo sleeps for a random time.
+func sleepUpTo(rng *rand.Rand, longest time.Duration) {
+	time.Sleep(time.Duration(rng.Int64N(int64(longest))))
 }
 
 // noHeal ends a fault that leaves nothing to undo.
 func noHeal() error { return nil }
 
-func (sim *simulation) randomHost(rng *rand.Rand) *host { return sim.hosts[rng.IntN(len(sim.hosts))] }
+// hostsInUse returns the members, and the removed hosts whose nodes still run.
+func (sim *simulation) hostsInUse() []*host {
+	return slices.DeleteFunc(slices.Clone(sim.hosts), func(h *host) bool { return h.nonMember.Load() && h.runningNode() == nil })
+}
+
+// chooseForFault returns count different random hosts, and adds them to faultyHosts.
+func (sim *simulation) chooseForFault(rng *rand.Rand, hosts []*host, count int) (chosen []*host) {
+	for _, i := range rng.Perm(len(hosts))[:count] {
+		chosen = append(chosen, hosts[i])
+	}
+	sim.faultyHosts = append(sim.faultyHosts, chosen...)
+	return chosen
+}
+
+func (sim *simulation) randomHost(rng *rand.Rand) *host {
+	return sim.chooseForFault(rng, sim.hostsInUse(), 1)[0]
+}
 
 // randomHosts returns one or more random hosts.
-func (sim *simulation) randomHosts(rng *rand.Rand) (all []*host) {
-	for _, i := range rng.Perm(len(sim.hosts))[:1+rng.IntN(len(sim.hosts))] {
-		all = append(all, sim.hosts[i])
-	}
-	return all
+func (sim *simulation) randomHosts(rng *rand.Rand) []*host {
+	hosts := sim.hostsInUse()
+	return sim.chooseForFault(rng, hosts, 1+rng.IntN(len(hosts)))
 }
 
 func isolateHost(sim *simulation, rng *rand.Rand) (func() error, error) {
@@ -68,9 +141,8 @@ func isolateHost(sim *simulation, rng *rand.Rand) (func() error, error) {
 
 // randomLink returns the names of two different random hosts, which can run nodes or routers.
 func (sim *simulation) randomLink(rng *rand.Rand) (a, b string) {
-	all := slices.Concat(sim.hosts, sim.routers)
-	two := rng.Perm(len(all))[:2]
-	return all[two[0]].name, all[two[1]].name
+	two := sim.chooseForFault(rng, slices.Concat(sim.hostsInUse(), sim.routers), 2)
+	return two[0].name, two[1].name
 }
 
 func cutLinkOneWay(sim *simulation, rng *rand.Rand) (func() error, error) {
@@ -149,7 +221,7 @@ func slowDisks(sim *simulation, rng *rand.Rand) (func() error, error) {
 		sim.logf("fsyncs of %s take %v", h.name, duration)
 		setSyncTime(duration, h)
 	}
-	<-time.After(time.Duration(rng.Int64N(int64(6 * time.Second))))
+	sleepUpTo(rng, 6*time.Second)
 	return func() error { setSyncTime(0, hosts...); return nil }, nil
 }
 
@@ -200,8 +272,8 @@ func jumpClock(sim *simulation, rng *rand.Rand) (func() error, error) {
 // progress alone. They then have every acknowledged write, so one replica may be lost. The damaged node must either
 // start, or report the damage and be rebuilt.
 func damageFile(sim *simulation, rng *rand.Rand) (func() error, error) {
-	sim.waitUntilHealthy()
-	h := sim.randomHost(rng)
+	sim.waitUntilSettled()
+	h := sim.chooseForFault(rng, sim.members(), 1)[0]
 	if err := h.kill(); err != nil {
 		return nil, err
 	}

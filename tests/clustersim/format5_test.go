@@ -101,7 +101,7 @@ func (c apiClient) prepareNewerRequests() []newerRequest {
 		{"POST", soldPath + "/exchange", large, http.StatusOK},
 		{"POST", soldPath + "/ship", large, http.StatusOK},
 		{"POST", soldPath + "/return", jsonObject{"lines": large["lines"], "from": api.FromShipped}, http.StatusOK},
-		{"POST", soldPath + "/cancel-shipment", jsonObject{"happened_at": api.TimeOf(wallNow())}, http.StatusOK},
+		{"POST", soldPath + "/cancel-shipment", jsonObject{"happened_at": api.TimeOf(time.Now())}, http.StatusOK},
 		{"POST", "/v1/skus/" + wholesaleSKU(0) + "/adjust", loss, http.StatusOK},
 		{"PUT", "/v1/skus/postage", jsonObject{"tracked": false}, http.StatusCreated},
 		{"PUT", "/v1/skus/oversold", jsonObject{"on_hand": -3}, http.StatusCreated},

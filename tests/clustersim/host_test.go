@@ -4,11 +4,14 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,9 +20,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"stockade/allocator"
 	"stockade/cmd/stockade/server"
-	"stockade/internal/testutil/simtime"
-	"stockade/raftfsm"
 	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/httpapi"
@@ -45,16 +47,18 @@ type host struct {
 	incarnations atomic.Uint64             // the number of incarnations that the host has generated
 	stalledDirs  sync.Map                  // maps a directory to a channel that must be closed before a file can be created there
 	router       *server.ClusterConnection // set if the host runs a standalone router instead of a node
+	nonMember    atomic.Bool               // The host has not joined the cluster, or has left it.
 
 	mu            sync.Mutex // guards the following fields
 	dirGeneration int        // number of the current data directory
 	disk          *simdisk.Disk
-	node          *shard.Node // nil while no node is running
+	node          *shard.Node  // nil while no node is running
+	history       *hostHistory // of the last process; nil unless the cluster records its history
 	dataHandler   http.Handler
 	adminHandler  http.Handler
-	down          chan struct{} // closed when the running node ends
+	idSalt        allocator.IDSalt // decodes reservation IDs
+	down          chan struct{}    // closed when the running node ends
 	paused        bool
-	nonMember     bool           // the host has not joined the cluster, or has left it
 	closingNodes  sync.WaitGroup // counts killed nodes that are still closing
 }
 
@@ -117,7 +121,7 @@ func (h *host) config() shard.Config {
 	cfg.NodeID = shardrpc.NodeID(h.name)
 	cfg.DataDir, cfg.Listen = h.dir(), h.name
 	cfg.Network = h.cluster.net.Host(h.name)
-	cfg.Files = stallingFiles{Files: h.disk, stalledDirs: &h.stalledDirs}
+	cfg.Files = stallingFiles{Files: tracedFiles{h.disk, h.cluster.trace}, stalledDirs: &h.stalledDirs}
 	cfg.Clock = h.clock
 	cfg.Incarnation = h.nextIncarnation()
 	cfg.NewestFormat = h.newestFormat
@@ -134,51 +138,52 @@ func (h *host) config() shard.Config {
 func (h *host) open() error {
 	ctx, cancel := context.WithTimeout(context.Background(), openTimeout)
 	defer cancel()
-	node, err := shard.Open(ctx, h.config())
+	cfg := h.config()
+	history := h.cluster.newHostHistory()
+	history.connectTo(&cfg)
+	node, err := shard.Open(ctx, cfg)
 	if err != nil {
 		return err
+	}
+	if err := history.startOnNode(node, cfg.DataDir); err != nil {
+		return errors.Join(err, node.Close(ctx))
 	}
 	node.OnHashSecretChange(func(context.Context) error {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.dataHandler, h.adminHandler = newHandlers(node, node.Dispatcher(), h.cluster.baseConfig.Logger)
+		h.setHandlers(node, node.Dispatcher())
 		return nil
 	})
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.dataHandler, h.adminHandler = newHandlers(node, node.Dispatcher(), h.cluster.baseConfig.Logger)
+	h.history = history
+	h.setHandlers(node, node.Dispatcher())
 	h.node, h.down = node, make(chan struct{})
 	return nil
 }
 
-// newHandlers puts a router and the HTTP API in front of a dispatcher, as the stockade binary does.
-func newHandlers(members router.Members, dispatcher *shardrpc.Dispatcher, log *slog.Logger) (data, ops http.Handler) {
+// setHandlers puts a router and the HTTP API in front of a dispatcher, as the stockade binary does. The caller must
+// hold mu.
+func (h *host) setHandlers(members router.Members, dispatcher *shardrpc.Dispatcher) {
 	registry := prometheus.NewRegistry()
-	return httpapi.New(httpapi.Config{
-		Router: router.New(router.Config{
-			Members:    members,
-			Dispatcher: dispatcher,
-			Metrics:    router.NewMetrics(registry),
-		}),
-		Metrics: httpapi.NewMetrics(registry), Log: log,
-	})
+	r := router.New(router.Config{Members: members, Dispatcher: dispatcher, Metrics: router.NewMetrics(registry)})
+	cfg := httpapi.Config{Router: r, Metrics: httpapi.NewMetrics(registry), Log: h.cluster.baseConfig.Logger}
+	if h.history != nil {
+		cfg.History = h.history.recorder
+	}
+	h.idSalt = r.IDSalt()
+	h.dataHandler, h.adminHandler = httpapi.New(cfg)
 }
 
 // setNonMember sets whether the host is outside the cluster. openAll starts no node on such a host.
-func (h *host) setNonMember(nonMember bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.nonMember = nonMember
-}
+func (h *host) setNonMember(nonMember bool) { h.nonMember.Store(nonMember) }
 
 // members returns the hosts that belong to the cluster.
 func (c *cluster) members() (in []*host) {
 	for _, h := range c.hosts {
-		h.mu.Lock()
-		if !h.nonMember {
+		if !h.nonMember.Load() {
 			in = append(in, h)
 		}
-		h.mu.Unlock()
 	}
 	return in
 }
@@ -211,7 +216,10 @@ func (h *host) detachNode() *shard.Node {
 func (c *cluster) takeFatalError(n *shard.Node) error {
 	select {
 	case err := <-n.Fatal():
-		if !isExpectedFatalError(err) {
+		// A node that was removed while it was cut off can learn of an upgrade before it learns of its removal.
+		isMember := slices.ContainsFunc(c.members(), func(h *host) bool { return h.name == string(n.ID()) })
+		isOutdated := !isMember && strings.Contains(err.Error(), "formats up to")
+		if !isExpectedFatalError(err) && !isOutdated {
 			c.t.Errorf("%s exited with an unexpected error: %v", n.ID(), err)
 		}
 		return err
@@ -227,9 +235,11 @@ func (h *host) stop(t *testing.T) {
 	if n == nil {
 		return
 	}
+	h.history.flush()
 	switch err := n.Close(context.Background()); {
 	case err == nil:
 		h.detachNode()
+		h.history.close()
 		return
 	case !isExpectedFatalError(err) && h.cluster.takeFatalError(n) == nil:
 		t.Errorf("closing %s returned %v, want nil or an error from an injected fault", h.name, err)
@@ -271,6 +281,14 @@ func (h *host) losePower(leftover simdisk.CrashMode) error {
 	return err
 }
 
+// loseDisk kills the node, and gives the host an empty disk.
+func (h *host) loseDisk() error {
+	err := h.kill()
+	h.dirGeneration, h.disk = h.dirGeneration+1, h.newDisk()
+	h.cluster.auditFailures.noteLostStore()
+	return err
+}
+
 // abortNode ends the node immediately. It isolates the host from the network, and copies the data to a new
 // directory for the next start. The old node closes in the background, in the old directory.
 //
@@ -288,10 +306,12 @@ func (h *host) abortNode() (oldDir string, err error) {
 	if err := os.CopyFS(h.dir(), os.DirFS(oldDir)); err != nil {
 		return "", err
 	}
+	history := h.history
 	h.closingNodes.Go(func() {
 		canceled, cancel := context.WithCancel(context.Background())
 		cancel() // A killed node finishes no work and notifies no peers.
 		_ = n.Close(canceled)
+		history.close()
 		_ = os.RemoveAll(oldDir)
 	})
 	return oldDir, nil
@@ -306,34 +326,21 @@ func (h *host) reconnect() {
 // hostClock provides the monotonic clock and the wall clock of a host. Both drift, and the wall clock can also
 // jump.
 type hostClock struct {
-	raftfsm.Clock
 	driftPPM   int64
 	wallOffset atomic.Int64
 }
 
-func newHostClock(ppm int64) *hostClock { return &hostClock{Clock: simtime.Clock{}, driftPPM: ppm} }
-
-// wallNow returns the correct wall time of the simulation. It adds 26 years, because virtual time starts in 2000.
-func wallNow() time.Time { return time.Now().AddDate(26, 0, 0) }
-
-// toVirtualTime converts a wall time of the simulation to the time that time.Now uses. The zero time stays zero.
-func toVirtualTime(t time.Time) time.Time {
-	if t.IsZero() {
-		return t
-	}
-	return time.Now().Add(t.Sub(wallNow()))
-}
+func newHostClock(ppm int64) *hostClock { return &hostClock{driftPPM: ppm} }
 
 // Monotonic implements raftfsm.Clock.
 func (c *hostClock) Monotonic() time.Duration {
-	m := c.Clock.Monotonic()
+	m := time.Since(simulationStart)
 	return m + m/1_000_000*time.Duration(c.driftPPM)
 }
 
 // Wall implements raftfsm.Clock.
 func (c *hostClock) Wall() time.Time {
-	drifted := c.Monotonic() - c.Clock.Monotonic()
-	return wallNow().Add(drifted + time.Duration(c.wallOffset.Load()))
+	return simulationStart.Add(c.Monotonic() + time.Duration(c.wallOffset.Load()))
 }
 
 // newNodeLogger returns a logger that discards everything, unless logEnv is set.

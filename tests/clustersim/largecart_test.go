@@ -185,7 +185,7 @@ func (w *wholesaler) sell() []api.Reservation {
 		case "confirm":
 			key = ""
 		case "cancel-shipment":
-			body["happened_at"] = api.TimeOf(wallNow())
+			body["happened_at"] = api.TimeOf(time.Now())
 		case "return":
 			body["from"] = api.FromShipped
 		}

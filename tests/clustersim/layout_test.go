@@ -31,12 +31,6 @@ const (
 	grownRouters      = 2
 )
 
-// layoutOfSeed returns the layouts in turn. The other choices that depend on a seed have periods of two or four, so each
-// of them occurs in every layout.
-func layoutOfSeed(seed uint64) layout {
-	return []layout{grown, threeNodes, fiveReplicas}[seed%3]
-}
-
 // useLayout selects the layout of a simulation that has not started.
 func (sim *simulation) useLayout(l layout) {
 	sim.t.Logf("layout: %s", l)
@@ -56,13 +50,25 @@ func (sim *simulation) prepareGrowth() {
 	sim.baseConfig.InUse = 1
 	sim.activeShards.Store(1)
 	sim.sendsBuyerIDs = true
-	for number := defaultHosts; number < grownHosts; number++ {
-		h := newHost(sim.cluster, number)
+	sim.addSpareHosts(grownHosts - defaultHosts)
+	sim.addRouters(grownRouters)
+}
+
+// addSpareHosts adds hosts that are not members yet, and returns them.
+func (c *cluster) addSpareHosts(count int) (spares []*host) {
+	for range count {
+		h := newHost(c, len(c.hosts))
 		h.setNonMember(true)
-		sim.hosts = append(sim.hosts, h)
+		c.hosts = append(c.hosts, h)
+		spares = append(spares, h)
 	}
-	for number := range grownRouters {
-		sim.routers = append(sim.routers, &host{cluster: sim.cluster, name: fmt.Sprintf("r%d", number+1)})
+	return spares
+}
+
+// addRouters adds the hosts of standalone routers.
+func (c *cluster) addRouters(count int) {
+	for number := range count {
+		c.routers = append(c.routers, &host{cluster: c, name: fmt.Sprintf("r%d", number+1)})
 	}
 }
 
@@ -84,10 +90,12 @@ func (h *host) startRouter() {
 	c, registry := h.cluster, prometheus.NewRegistry()
 	config := c.hosts[0].runningNode().Cluster()
 	h.router = server.ConnectToCluster(c.net.Host(h.name), config, nil, shardrpc.NewMetrics(registry), c.baseConfig.Logger)
+	h.history = c.newHostHistory()
+	h.history.startOnRouter(h.name, h.router)
 	replaceHandlers := func(context.Context) error {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.dataHandler, h.adminHandler = newHandlers(h.router, h.router.Dispatcher, c.baseConfig.Logger)
+		h.setHandlers(h.router, h.router.Dispatcher)
 		return nil
 	}
 	_ = replaceHandlers(context.Background())

@@ -15,6 +15,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
+// placementTimeout is how soon the replicas must be in place after a change of the members.
+const placementTimeout = 2 * time.Minute
+
 // TestMembershipChanges changes the members of a cluster under load:
 //   - The cluster grows from three nodes to five, and two of the original nodes are removed. A fault is injected
 //     during each change.
@@ -26,13 +29,7 @@ import (
 func TestMembershipChanges(t *testing.T) {
 	suite.Require(t, suite.Full)
 	seed := testseed.Seed(t)
-	simulate(t, seed, func(sim *simulation) {
-		for i := range 2 {
-			h := newHost(sim.cluster, defaultHosts+i)
-			h.setNonMember(true)
-			sim.hosts = append(sim.hosts, h)
-		}
-	}, func(sim *simulation, rng *rand.Rand) {
+	simulate(t, seed, func(sim *simulation) { sim.addSpareHosts(2) }, func(sim *simulation, rng *rand.Rand) {
 		for _, h := range sim.hosts[defaultHosts:] {
 			sim.logf("%s joins", h.name)
 			h.setNonMember(false)
@@ -57,10 +54,9 @@ func (sim *simulation) replaceNodeAndKillLeader(changes int) {
 	members := sim.members()
 	h := members[(slices.Index(members, leader)+1)%len(members)]
 	sim.logf("%s loses its disk", h.name)
-	if err := h.kill(); err != nil {
+	if err := h.loseDisk(); err != nil {
 		sim.t.Error(err)
 	}
-	h.dirGeneration, h.disk = h.dirGeneration+1, h.newDisk()
 	sim.changeMember(clusterconfig.Replace, h)
 	sim.restartStoppedNodes()
 	sim.eventually("the Raft configuration of shard 0 changes", startTimeout, func() error {
@@ -141,7 +137,9 @@ func (sim *simulation) commitConfigChange(change clusterconfig.Change) {
 				ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second) // A paused host uses all of it.
 				_, err = n.Change(ctx, change)
 				cancel()
-				if err == nil {
+				// An earlier attempt with an unknown outcome can have removed the node.
+				var rejected *clusterconfig.RejectedError
+				if err == nil || change.Op == clusterconfig.Remove && errors.As(err, &rejected) && rejected.NotFound {
 					return nil
 				}
 			}
@@ -182,37 +180,13 @@ func (sim *simulation) changeWithFault(rng *rand.Rand, change func()) {
 	sim.waitForProgress()
 }
 
-// waitForPlacement waits until each shard has the voters that the cluster configuration assigns to it, all removed
-// members are gone, and each node leads its share of the active shards.
+// waitForPlacement waits until all replicas are in place, and each node leads its share of the active shards.
 func (sim *simulation) waitForPlacement() {
-	sim.eventually("all replicas are in place", 2*time.Minute, func() error {
-		members := sim.members()
-		for _, h := range members {
-			n := h.runningNode()
-			if n == nil {
-				return fmt.Errorf("%s is not running", h.name)
-			}
-			c := n.Cluster()
-			if len(c.Members) != len(members) {
-				return fmt.Errorf("%s knows %d members", h.name, len(c.Members))
-			}
-			status, err := h.status()
-			if err != nil {
-				return err
-			}
-			for _, s := range status.Shards {
-				want := slices.Sorted(slices.Values(c.Hosts[s.Shard]))
-				var have []string
-				for _, v := range s.Voters {
-					have = append(have, string(v))
-				}
-				slices.Sort(have)
-				if !slices.Equal(want, have) || !slices.Contains(want, h.name) || s.Rebuilding {
-					return fmt.Errorf("shard %d has the voters %v on %s, want %v", s.Shard, have, h.name, want)
-				}
-			}
+	sim.eventually("all replicas and leaders are in place", placementTimeout, func() error {
+		if err := sim.checkReplicasInPlace(); err != nil {
+			return err
 		}
-		led := sim.leaderCounts()
+		members, led := sim.members(), sim.leaderCounts()
 		share := members[0].runningNode().Cluster().ActiveShards() / len(members)
 		for _, h := range members {
 			if led[h.name] < share {
@@ -221,4 +195,46 @@ func (sim *simulation) waitForPlacement() {
 		}
 		return nil
 	})
+}
+
+// waitUntilSettled restarts stopped nodes, and waits until all replicas are in place and every shard has a ready leader.
+// The cluster then tolerates the loss of a node.
+func (sim *simulation) waitUntilSettled() {
+	sim.eventually("all replicas are in place", placementTimeout, func() error {
+		sim.restartStoppedNodes()
+		return sim.checkReplicasInPlace()
+	})
+	sim.waitUntilHealthy()
+}
+
+// checkReplicasInPlace returns nil if each shard has the voters that the cluster configuration assigns to it, and all
+// removed members are gone.
+func (sim *simulation) checkReplicasInPlace() error {
+	members := sim.members()
+	for _, h := range members {
+		n := h.runningNode()
+		if n == nil {
+			return fmt.Errorf("%s is not running", h.name)
+		}
+		c := n.Cluster()
+		if len(c.Members) != len(members) {
+			return fmt.Errorf("%s knows %d members", h.name, len(c.Members))
+		}
+		status, err := h.status()
+		if err != nil {
+			return err
+		}
+		for _, s := range status.Shards {
+			want := slices.Sorted(slices.Values(c.Hosts[s.Shard]))
+			var have []string
+			for _, v := range s.Voters {
+				have = append(have, string(v))
+			}
+			slices.Sort(have)
+			if !slices.Equal(want, have) || !slices.Contains(want, h.name) || s.Rebuilding {
+				return fmt.Errorf("shard %d has the voters %v on %s, want %v", s.Shard, have, h.name, want)
+			}
+		}
+	}
+	return nil
 }

@@ -27,7 +27,7 @@ func TestPostponeUpgrade(t *testing.T) {
 		}
 		admin, request := c.hosts[0], "PUT /v1/cluster/upgrade/deadline"
 		in := func(d time.Duration) api.UpgradeDeadline {
-			return api.UpgradeDeadline{WayBackUntil: api.TimeOf(wallNow().Add(d))}
+			return api.UpgradeDeadline{WayBackUntil: api.TimeOf(time.Now().Add(d))}
 		}
 		wantRejection := func(status int, body any, detail string) {
 			t.Helper()

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/suite"
-	"stockade/internal/testutil/testseed"
 	"stockade/shard/shardrpc"
 	"stockade/tests/checker"
 )
@@ -54,65 +52,7 @@ const (
 	logEnv    = "CLUSTERSIM_LOG"    // If it is set, nodes log to standard error.
 )
 
-const (
-	defaultSeeds  = 1
-	defaultFaults = 20
-)
-
-// TestRandomFaults runs clients against clusters in virtual time, while one to three random faults are active at a
-// time.
-func TestRandomFaults(t *testing.T) {
-	faultsByDefault := uint64(defaultFaults)
-	if !suite.Includes(suite.Full) {
-		faultsByDefault = 8
-	}
-	runs, faultsPerRun := uintFromEnv(t, seedsEnv, defaultSeeds), uintFromEnv(t, faultsEnv, faultsByDefault)
-	var virtualTime time.Duration
-	lateOutcomes := map[checker.Outcome]int{}
-	faultCounts := map[string]int{}
-	completedByKind := map[checker.Kind]int{}
-	for seed := range testseed.Seeds(t, int(runs), seedsEnv, faultsEnv) {
-		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			configure := func(sim *simulation) {
-				sim.useLayout(layoutOfSeed(seed))
-				sim.faultCount = int(faultsPerRun)
-				sim.baseConfig.Storage.Snapshots.Adaptive = seed%2 == 0
-			}
-			inject := (*simulation).injectFaults
-			if layoutOfSeed(seed) == fiveReplicas {
-				inject = (*simulation).injectFaultsAndDoubleFailures
-			}
-			sim := simulate(t, seed, configure, inject)
-			virtualTime += sim.duration
-			for fault, runs := range sim.faultCounts {
-				faultCounts[fault] += runs
-			}
-			for outcome, runs := range sim.lastThirdOutcomes() {
-				lateOutcomes[outcome] += runs
-			}
-			for kind, runs := range sim.report.Succeeded {
-				completedByKind[kind] += runs
-			}
-		})
-	}
-	t.Logf("%d runs, %v of virtual time; outcomes in the last third of each run: %v", runs, virtualTime.Round(time.Second), lateOutcomes)
-	// A run that sells out early tests little. That can happen in a single run, so the check needs several.
-	if runs > 1 && !t.Failed() && (lateOutcomes[checker.Reserved] == 0 || lateOutcomes[checker.InsufficientStock] == 0 || lateOutcomes[checker.Canceled] == 0) {
-		t.Error("the last third of the runs lacks reservations, rejections or cancellations, want clients to compete until the end")
-	}
-	if enough := 20 * uint64(len(allFaults)); !t.Failed() && runs*faultsPerRun >= enough {
-		for _, kind := range []checker.Kind{checker.Extend, checker.Change, checker.Ship, checker.Return, checker.Restock, checker.Adjust, checker.Count} {
-			if completedByKind[kind] == 0 {
-				t.Errorf("the completed calls are %v, want at least one of the kind %s", completedByKind, kind)
-			}
-		}
-		for _, f := range allFaults {
-			if faultCounts[f.name] == 0 {
-				t.Errorf("%d faults were injected, want at least one of the kind %q", runs*faultsPerRun, f.name)
-			}
-		}
-	}
-}
+const defaultSeeds = 1
 
 // simulate runs clients against a cluster while it calls injectFaults, and then checks the responses that the
 // clients received. The function prepare can change the simulation before the cluster starts.
@@ -166,6 +106,7 @@ type simulation struct {
 	report         checker.Report
 
 	faultCounts     map[string]int // used only by the goroutine that injects faults
+	faultyHosts     []*host        // the hosts that the current group of faults affects
 	longestRecovery time.Duration
 	startedAt       time.Time
 	duration        time.Duration
@@ -175,19 +116,24 @@ type simulation struct {
 }
 
 func newSimulation(t *testing.T, seed uint64) *simulation {
-	stock, scarce := scarceStock, seed%ampleEvery != 0
-	if !scarce {
-		stock = ampleStock
-	}
 	sim := &simulation{
-		cluster: newCluster(t, seed, defaultHosts, defaultShards), scarce: scarce, initialStock: stock, skus: []string{"a", "b", longTTLSKU, keylessSKU},
+		cluster: newCluster(t, seed, defaultHosts, defaultShards), skus: []string{"a", "b", longTTLSKU, keylessSKU},
 		maxOrderPause: 150 * time.Millisecond, startedAt: time.Now(), deadline: time.Now().Add(maxVirtualTime), faultCounts: map[string]int{},
 		recorder:    checker.NewRecorder(),
 		finalState:  checker.FinalState{StatusByReservationID: map[string]checker.Outcome{}, ReservationUnits: map[string]int{}, ReservedOrCommitted: map[string]int{}, OnHand: map[string]int{}},
 		stateHashes: stateHashLog{seen: map[replicaPosition]observedHash{}},
 	}
+	sim.setScarce(seed%ampleEvery != 0)
 	sim.activeShards.Store(defaultShards)
 	return sim
+}
+
+// setScarce selects scarceStock or ampleStock for a simulation that has not started.
+func (sim *simulation) setScarce(scarce bool) {
+	sim.scarce, sim.initialStock = scarce, ampleStock
+	if scarce {
+		sim.initialStock = scarceStock
+	}
 }
 
 // logf adds a line to the timeline.
@@ -271,61 +217,28 @@ func (sim *simulation) backorderLimit(sku string) int {
 	return 0
 }
 
-// injectFaults injects faultCount random faults, one to three at a time. After each group, it heals the faults and
-// waits for progress.
-func (sim *simulation) injectFaults(rng *rand.Rand) {
-	for i := 0; i < sim.faultCount && !sim.t.Failed(); {
-		var heals []func() error
-		for range 1 + rng.IntN(3) {
-			f := allFaults[rng.IntN(len(allFaults))]
-			if f.name == "a file is damaged" && len(heals) > 0 || f.name == clockJumpFault && sim.seed%2 == 0 {
-				// File damage needs a healthy cluster, and only odd seeds get clock jumps.
-				continue
-			}
-			heal, err := f.inject(sim, rng)
-			if err != nil {
-				sim.t.Errorf("injecting the fault %q failed: %v", f.name, err)
-				return
-			}
-			sim.faultCounts[f.name]++
-			i++
-			heals = append(heals, heal)
-			if f.name == "a file is damaged" {
-				break
-			}
-			<-time.After(time.Duration(rng.Int64N(int64(time.Second))))
-		}
-		<-time.After(time.Duration(rng.Int64N(int64(4 * time.Second))))
-		sim.logf("the faults end")
-		healedAt, before := time.Now(), sim.progressCounters()
-		for _, heal := range heals {
-			if err := heal(); err != nil {
-				sim.t.Error(err)
-				return
-			}
-		}
-		sim.restartStoppedNodes()
-		sim.waitForProgressSince(healedAt, before)
-		<-time.After(time.Duration(rng.Int64N(int64(2 * time.Second))))
-	}
-}
-
 // restartStoppedNodes acts like a process supervisor: it starts every member whose node has exited.
 func (sim *simulation) restartStoppedNodes() {
 	for _, h := range sim.hosts {
-		if n := h.runningNode(); n != nil {
-			if err := sim.takeFatalError(n); err != nil {
-				sim.logf("%s exited: %v", h.name, err)
-				sim.faultCounts["nodes that exited"]++
-				h.detachNode()
-				_ = n.Close(context.Background()) // The fatal error was logged above.
-			}
-		}
-		h.reconnect()
+		sim.prepareRestart(h)
 	}
 	if err := sim.openAll(); err != nil {
 		sim.t.Errorf("restarting the nodes failed: %v", err)
 	}
+}
+
+// prepareRestart closes the host's node if it has exited, and connects the host to the network.
+func (sim *simulation) prepareRestart(h *host) {
+	if n := h.runningNode(); n != nil {
+		if err := sim.takeFatalError(n); err != nil {
+			sim.logf("%s exited: %v", h.name, err)
+			sim.faultCounts["nodes that exited"]++
+			h.detachNode()
+			_ = n.Close(context.Background()) // The fatal error was logged above.
+			h.history.close()
+		}
+	}
+	h.reconnect()
 }
 
 // waitForProgress waits until all progress counters have grown.
@@ -460,9 +373,7 @@ func (sim *simulation) retryAbandonedRequests() {
 			attempt := sim.recorder.Begin(req.Call)
 			resp, err := sim.hosts[0].call(false, http.MethodPost, req.path, req.Key, req.body)
 			got := checker.ParseResponse(req.Kind, resp.status, resp.body)
-			recorded := got
-			recorded.Expires = toVirtualTime(got.Expires)
-			attempt.End(recorded)
+			attempt.End(got)
 			if err != nil || resp.status >= http.StatusInternalServerError {
 				return fmt.Errorf("%d %s %w", resp.status, resp.body, err)
 			}

@@ -33,11 +33,7 @@ func simulateSplit(t *testing.T, seed uint64, activeShards int) {
 		sim.sendsBuyerIDs = true
 		sim.baseConfig.InUse = 1
 		sim.activeShards.Store(1)
-		for i := range 2 * int(seed%2) {
-			h := newHost(sim.cluster, defaultHosts+i)
-			h.setNonMember(true)
-			sim.hosts = append(sim.hosts, h)
-		}
+		sim.addSpareHosts(2 * int(seed%2))
 	}, func(sim *simulation, rng *rand.Rand) {
 		sim.splitDuringFaults(rng, activeShards)
 		sim.waitUntilHealthy()

@@ -13,6 +13,11 @@ import (
 	"stockade/internal/testutil/suite"
 )
 
+// simulationStart is the virtual time at which every simulation starts. It is later than the start of a bubble, because the
+// tests use dates in 2000 for the distant past. Routers and the sales history read time.Now, so an offset in the clocks of the
+// hosts would not be enough.
+var simulationStart = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+
 // inVirtualTime runs f in a synctest bubble. A node whose disk has failed leaves goroutines that wait for Raft's
 // stopped main loop, where a real process would exit. Any other remaining goroutine fails the test.
 func inVirtualTime(t *testing.T, f func(t *testing.T)) {
@@ -41,6 +46,8 @@ func inVirtualTime(t *testing.T, f func(t *testing.T)) {
 		defer report.Stop()
 	}
 	simtime.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(simulationStart))
+		makeRepeatable(t)
 		hangs := time.AfterFunc(maxVirtualTime, func() {
 			stacks := strings.Join(bubbleStacks(), "\n\n")
 			panic(fmt.Sprintf("the simulation is still running after %v of virtual time:\n\n%s", maxVirtualTime, stacks))

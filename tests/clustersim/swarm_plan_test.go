@@ -1,0 +1,88 @@
+package clustersim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"stockade/raftfsm/format"
+	"stockade/shard/raftgroup"
+)
+
+// oldestSwarmFormat is the oldest format from which a swarm upgrades. It is the first that has all features of the drop.
+const oldestSwarmFormat = format.Draws
+
+// A swarmPlan contains the choices that a seed makes for a whole run. The shoppers' generator selects their features.
+type swarmPlan struct {
+	layout        layout
+	routers       int // Clients call the nodes if there are no standalone routers.
+	activeShards  int
+	format        format.Version // The cluster is upgraded if this is not the newest.
+	snapshots     raftgroup.SnapshotPolicy
+	isScarce      bool
+	sendsBuyerIDs bool
+
+	faults          []fault
+	healsOnlyQuorum bool // whether the run ends with checkProgressOfQuorum
+
+	joiningHosts int
+	removesNode  bool
+	replacesNode bool
+	drainsNode   bool
+	splitTo      int // the number of active shards after a split, or 0 for no split
+
+	drop dropFeatures
+}
+
+func newSwarmPlan(seed uint64) swarmPlan {
+	rng := rand.New(rand.NewPCG(seed, 2))
+	chance := func(percent int) bool { return rng.IntN(100) < percent }
+	p := swarmPlan{
+		layout:       pick(rng, threeNodes, threeNodes, threeNodes, fiveReplicas),
+		routers:      pick(rng, 0, 0, 2),
+		activeShards: pick(rng, 1, defaultShards),
+		format:       format.Newest,
+		snapshots: raftgroup.SnapshotPolicy{
+			Adaptive:      chance(30),
+			CheckInterval: pick(rng, time.Second, 5*time.Second),
+			Entries:       pick[uint64](rng, 8, 64),
+			Trailing:      pick[uint64](rng, 4, 32),
+		},
+		isScarce:        chance(75),
+		sendsBuyerIDs:   chance(50),
+		healsOnlyQuorum: chance(35),
+		joiningHosts:    pick(rng, 0, 0, 1, 1, 3),
+		replacesNode:    chance(30),
+		drainsNode:      chance(30),
+		drop:            dropFeatures{limit: pick[int64](rng, 0, 2, 3), drawSeconds: pick(rng, 0, 12, 40), pauses: chance(60)},
+	}
+	if p.layout == fiveReplicas { // Further nodes would only make the run slower.
+		p.joiningHosts = min(p.joiningHosts, 1)
+	}
+	p.removesNode = p.joiningHosts > 0 && chance(60)
+	if p.activeShards == 1 {
+		p.splitTo = pick(rng, 0, 2, defaultShards, defaultShards)
+	}
+	if chance(35) {
+		p.format = oldestSwarmFormat + format.Version(rng.IntN(int(format.Newest-oldestSwarmFormat)))
+	}
+
+	candidates := allFaults
+	if p.layout == fiveReplicas {
+		candidates = slices.Concat(allFaults, []fault{doubleFailure})
+	}
+	for len(faultsThatKeepData(p.faults)) == 0 { // Changes of the cluster need such a fault.
+		p.faults = slices.DeleteFunc(slices.Clone(candidates), func(fault) bool { return chance(50) })
+	}
+	return p
+}
+
+// String describes the plan in the log of the test. The timeline of a failed run has the faults and the changes.
+func (p swarmPlan) String() string {
+	return fmt.Sprintf("%d routers, %d active shards, format %d, snapshots %+v, drop %+v",
+		p.routers, p.activeShards, p.format, p.snapshots, p.drop)
+}
+
+// pick returns one of the values at random.
+func pick[T any](rng *rand.Rand, values ...T) T { return values[rng.IntN(len(values))] }

@@ -1,0 +1,207 @@
+package clustersim
+
+import (
+	"context"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
+	"stockade/tests/checker"
+)
+
+const (
+	defaultFaults = 20
+	// slowSuiteFaults replaces defaultFaults in the suite that runs with the race detector.
+	slowSuiteFaults = 8
+	// changePercent is the share of the groups of faults that coincide with the next change of the cluster.
+	changePercent = 70
+	// runsForAllKinds is the number of runs with defaultFaults in which every kind of fault and call must occur.
+	runsForAllKinds = 30
+)
+
+// TestRandomFaults is a swarm test: each seed selects some of the faults, features and changes of the cluster, and runs
+// them all at once. A run with fewer kinds combines the remaining ones more often.
+//
+// Three groups of clients use separate SKUs, because each group allows other checks:
+//   - The clients of every simulation send single-line reservations, whose history must be linearizable.
+//   - The shoppers send nearly every kind of call (swarm_shoppers_test.go).
+//   - The buyers of a drop test carts, limits, draws and pauses (swarm_drop_test.go).
+func TestRandomFaults(t *testing.T) {
+	faultsByDefault := uint64(defaultFaults)
+	if !suite.Includes(suite.Full) {
+		faultsByDefault = slowSuiteFaults
+	}
+	runs, faultsPerRun := uintFromEnv(t, seedsEnv, defaultSeeds), uintFromEnv(t, faultsEnv, faultsByDefault)
+	totals := newSwarmTotals()
+	for seed := range testseed.Seeds(t, int(runs), seedsEnv, faultsEnv) {
+		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
+			t.Cleanup(func() {
+				if t.Failed() {
+					t.Logf("to replay the seed with %s: make replay SEED=%d FAULTS=%d", runtime.Version(), seed, faultsPerRun)
+				}
+			})
+			s := &swarm{plan: newSwarmPlan(seed), rand: testseed.NewRand(seed)}
+			t.Log(s.plan)
+			totals.add(simulate(t, seed, func(sim *simulation) {
+				sim.faultCount = int(faultsPerRun)
+				s.prepare(sim)
+			}, s.run))
+		})
+	}
+	if !t.Failed() && runs > 1 {
+		totals.checkClientsCompeted(t)
+	}
+	if !t.Failed() && runs >= runsForAllKinds && faultsPerRun >= defaultFaults {
+		totals.checkAllKindsOccurred(t)
+	}
+}
+
+// A swarm is one run of TestRandomFaults.
+type swarm struct {
+	*simulation
+	plan    swarmPlan
+	rand    *rand.Rand // for all of the swarm's clients; it is safe for concurrent use
+	changes []clusterChange
+	audit   auditExpectations
+}
+
+// prepare applies the plan to a simulation that has not started.
+func (s *swarm) prepare(sim *simulation) {
+	s.simulation = sim
+	if isRepeatable {
+		s.trace = newTrace(s.t)
+	}
+	s.recordsHistory = true
+	s.sendsBuyerIDs = s.plan.sendsBuyerIDs
+	s.setScarce(s.plan.isScarce)
+	s.baseConfig.Storage.Snapshots = s.plan.snapshots
+	s.useLayout(s.plan.layout)
+	s.addRouters(s.plan.routers)
+	s.baseConfig.InUse = s.plan.activeShards
+	s.activeShards.Store(int32(s.plan.activeShards))
+	for _, h := range s.hosts {
+		h.newestFormat = s.plan.format
+	}
+	s.changes = s.planChanges()
+}
+
+// run adds the swarm's clients to the running simulation, injects the faults, and checks the results.
+func (s *swarm) run(_ *simulation, rng *rand.Rand) {
+	shoppers, drop := s.newShoppers(), s.newDrop()
+
+	var reading sync.WaitGroup
+	ctx, stopReading := context.WithCancel(context.Background())
+	defer func() { // A fatal failure skips the rest of this function.
+		s.stopping.Store(true)
+		s.clientsRunning.Wait()
+		stopReading()
+		reading.Wait()
+	}()
+	readers := []*eventReader{{sim: s.simulation, cursor: "oldest"}, {sim: s.simulation, cursor: "oldest"}}
+	for _, reader := range readers {
+		reading.Go(func() { reader.follow(ctx, s.rand) })
+	}
+	shoppers.start()
+	drop.start()
+
+	s.injectFaultsAndChanges(rng)
+	if s.plan.healsOnlyQuorum && !s.t.Failed() {
+		s.checkProgressOfQuorum(rng)
+	}
+	s.stopping.Store(true)
+	s.clientsRunning.Wait()
+
+	for _, check := range []func(){
+		s.waitUntilSettled,
+		drop.check,
+		shoppers.checkRetries,
+		shoppers.checkAmpleStockServesAll,
+		s.checkAuditLog,
+		func() { shoppers.checkEvents(readers) },
+	} {
+		if !s.t.Failed() {
+			check()
+		}
+	}
+}
+
+// repeatUntilStopped starts a client that calls act after random pauses, until the simulation stops.
+func (s *swarm) repeatUntilStopped(longestPause time.Duration, act func(round int)) {
+	s.clientsRunning.Go(func() {
+		for round := 0; !s.stopping.Load() && !s.t.Failed(); round++ {
+			sleepUpTo(s.rand, longestPause)
+			act(round)
+		}
+	})
+}
+
+// injectFaultsAndChanges is injectFaults for the faults of the plan. It starts a change of the cluster just before most
+// groups, until none is left.
+func (s *swarm) injectFaultsAndChanges(rng *rand.Rand) {
+	for injected := 0; injected < s.faultCount && !s.t.Failed(); {
+		kinds, finishChange := s.plan.faults, func() {}
+		if len(s.changes) > 0 && rng.IntN(100) < changePercent {
+			kinds, finishChange = faultsThatKeepData(kinds), s.changes[0](rng)
+			s.changes = s.changes[1:]
+		}
+		heals := s.startFaults(rng, kinds, 1+rng.IntN(maxFaultsAtOnce))
+		injected += len(heals)
+		s.endFaults(rng, heals)
+		finishChange()
+	}
+}
+
+func faultsThatKeepData(faults []fault) []fault {
+	return slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return f.losesData })
+}
+
+// swarmTotals adds up several runs, to show that the test still does what it claims.
+type swarmTotals struct {
+	faults       map[string]int
+	completed    map[checker.Kind]int
+	lateOutcomes map[checker.Outcome]int
+}
+
+func newSwarmTotals() swarmTotals {
+	return swarmTotals{faults: map[string]int{}, completed: map[checker.Kind]int{}, lateOutcomes: map[checker.Outcome]int{}}
+}
+
+func (totals swarmTotals) add(sim *simulation) {
+	for name, count := range sim.faultCounts {
+		totals.faults[name] += count
+	}
+	for kind, count := range sim.report.Succeeded {
+		totals.completed[kind] += count
+	}
+	for outcome, count := range sim.lastThirdOutcomes() {
+		totals.lateOutcomes[outcome] += count
+	}
+}
+
+// checkClientsCompeted fails if all runs have sold out early, because such a run tests little.
+func (totals swarmTotals) checkClientsCompeted(t *testing.T) {
+	for _, outcome := range []checker.Outcome{checker.Reserved, checker.InsufficientStock, checker.Canceled} {
+		if totals.lateOutcomes[outcome] == 0 {
+			t.Errorf("the last third of the runs has the outcomes %v, want %s too", totals.lateOutcomes, outcome)
+		}
+	}
+}
+
+func (totals swarmTotals) checkAllKindsOccurred(t *testing.T) {
+	for _, kind := range []checker.Kind{checker.Extend, checker.Change, checker.Ship, checker.Return, checker.Restock, checker.Adjust, checker.Count} {
+		if totals.completed[kind] == 0 {
+			t.Errorf("the completed calls are %v, want at least one of the kind %s", totals.completed, kind)
+		}
+	}
+	for _, f := range allFaults {
+		if totals.faults[f.name] == 0 {
+			t.Errorf("the injected faults are %v, want at least one of the kind %q", totals.faults, f.name)
+		}
+	}
+}
