@@ -3,6 +3,9 @@
 package clustersim
 
 import (
+	"crypto/rand"
+	"os"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -33,7 +36,7 @@ func makeRepeatable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.TempDir() // The first call chooses a random name, which must differ between concurrent runs of a seed.
+	useTempDirOfFixedLength(t)
 	cryptotest.SetGlobalRandom(t, seed)
 	runtime.StartReplay(seed)
 
@@ -43,4 +46,15 @@ func makeRepeatable(t *testing.T) {
 		collector.Reset(collectionInterval)
 	})
 	t.Cleanup(func() { collector.Stop() })
+}
+
+// useTempDirOfFixedLength gives t.TempDir a private parent, in which concurrent runs of a seed can choose the same name. The
+// length of the path must not vary, because nodes send their errors to each other.
+func useTempDirOfFixedLength(t *testing.T) {
+	parent := filepath.Join(os.TempDir(), "replay-"+rand.Text())
+	if err := os.Mkdir(parent, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.Remove(parent) })
+	t.Setenv("GOTMPDIR", parent)
 }

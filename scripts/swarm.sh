@@ -1,0 +1,46 @@
+#!/usr/bin/env bash
+# Runs seeds of TestRandomFaults in the build in which a seed repeats a run exactly. Each seed needs its own process.
+#
+# Usage: swarm.sh TEST_BINARY FIRST_SEED COUNT
+#
+# The script first checks that two runs of the first seed have the same trace. It continues after a failed seed, and prints
+# the whole log only of failures. It succeeds if all seeds passed.
+set -uo pipefail
+binary=$1 first_seed=$2 count=$3
+
+# Any change of the code or of Go changes the run of a seed.
+version="commit $(git describe --always --dirty --exclude '*'), $("${GO:-go}" env GOVERSION)"
+
+# run_seed SEED prints the log of a run.
+run_seed() {
+  TEST_SEED=$1 CLUSTERSIM_SEEDS=1 "$binary" -test.run '^TestRandomFaults$' -test.v -test.timeout 15m 2>&1
+}
+
+print_trace() { grep -aEo 'trace [0-9a-f]+' <<<"$1"; }
+
+first_trace=$(print_trace "$(run_seed "$first_seed")")
+failed_seeds=()
+is_repeatable=true
+for ((seed = first_seed; seed < first_seed + count; seed++)); do
+  result=passed
+  if ! log=$(run_seed "$seed"); then
+    result=FAILED
+    failed_seeds+=("$seed")
+    echo "$log"
+  fi
+  trace=$(print_trace "$log")
+  echo "Seed $seed $result (${trace:-no trace}, $version)"
+  if ((seed == first_seed)) && [[ -z $trace || $trace != "$first_trace" ]]; then
+    is_repeatable=false
+  fi
+done
+
+echo "${#failed_seeds[@]} of $count seeds failed ($version)."
+for seed in ${failed_seeds[@]+"${failed_seeds[@]}"}; do
+  echo "To repeat a failure: make replay SEED=$seed FAULTS=${CLUSTERSIM_FAULTS:-20}"
+done
+if [ $is_repeatable = false ]; then
+  echo "Seed $first_seed did not give the same trace twice. To find the cause, compare the files that CLUSTERSIM_TRACE=FILE writes."
+  exit 1
+fi
+[ ${#failed_seeds[@]} = 0 ]

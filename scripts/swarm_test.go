@@ -1,0 +1,25 @@
+package scripts
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestSwarmReportsFailuresAndDifferentTraces(t *testing.T) {
+	r := newRepository(t, "scripts/swarm.sh")
+	for _, tt := range []struct {
+		name, simulation, want string
+		wantSuccess            bool
+	}{
+		{"equal traces", `echo "trace a$TEST_SEED"`, "Seed 7 passed (trace a7, commit ", true},
+		{"a failed seed", `echo "trace a$TEST_SEED"; [ "$TEST_SEED" != 6 ]`, "make replay SEED=6 FAULTS=9", false},
+		{"different traces", `echo "trace a$$"`, "Seed 5 did not give the same trace twice", false},
+		{"no trace", "true", "Seed 5 did not give the same trace twice", false},
+	} {
+		r.write("simulation", "#!/bin/sh\n"+tt.simulation+"\n")
+		output, err := r.run("GO=echo CLUSTERSIM_FAULTS=9 scripts/swarm.sh ./simulation 5 3")
+		if !strings.Contains(output, tt.want) || !strings.Contains(output, "Seed 7 passed") || (err == nil) != tt.wantSuccess {
+			t.Errorf("with %s, the script printed %q and returned %v, want all three seeds and %q", tt.name, output, err, tt.want)
+		}
+	}
+}

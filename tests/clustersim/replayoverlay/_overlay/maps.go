@@ -1,0 +1,26 @@
+package maps
+
+import (
+	"internal/abi"
+	"unsafe"
+)
+
+// lowestHeapAddress separates the heap from the global variables, whose addresses are the same in every run.
+const lowestHeapAddress = 1 << 32
+
+// hashKey gives all pointers into the heap the same hash, so that addresses do not affect the order of a map.
+func hashKey(typ *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr {
+	var address uintptr
+	switch typ.Key.Kind() {
+	case abi.Pointer, abi.Chan:
+		address = *(*uintptr)(key)
+	case abi.Interface:
+		if tab := *(**abi.ITab)(key); typ.Key.NumMethod() > 0 && tab != nil && tab.Type.Kind() == abi.Pointer {
+			address = (*[2]uintptr)(key)[1]
+		}
+	}
+	if address >= lowestHeapAddress {
+		return seed
+	}
+	return typ.Hasher(key, seed)
+}
