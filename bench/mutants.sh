@@ -47,7 +47,7 @@ logged() { grep -aEq "$1" "$copy.log"; }
 # run_test PACKAGE TEST prints "passed", "failed", or the reason why the test has no result.
 run_test() {
 	# Some bugs show in only one of several hundred random runs.
-	if STOCKADE_SIM_SEEDS=3000 POWERLOSS_MOMENTS=200 RAPID_NOFAILFILE=true RAPID_SHRINKTIME=0s \
+	if STOCKADE_SIM_SEEDS=3000 POWERLOSS_MOMENTS=200 CLUSTERSIM_SEEDS=40 RAPID_NOFAILFILE=true RAPID_SHRINKTIME=0s \
 		"$GO" test -count=1 -failfast -timeout 20m -run "^$2" "$1" >"$copy.log" 2>&1; then
 		echo passed
 	elif logged '^panic: test timed out|^\*\*\* Test killed'; then
@@ -193,6 +193,21 @@ plant "the write queue is not fair across SKUs" raftfsm/queue.go \
 	'% flowCount)' '% 1)' ./raftfsm '(TestHotSKUDoesNotDelayOthers|TestFlows)$'
 plant "reads can use up a router's entire request capacity" router/admission.go \
 	'r.inFlightLimit - r.inFlightLimit/2' 'r.inFlightLimit' ./router 'TestReadsAreRejectedFirst$'
+
+# Bugs that need both a feature and a fault.
+swarm=(./tests/clustersim 'TestRandomFaults$')
+plant "swarm: a snapshot omits the counts of buyers" allocator/ledger/snapshot_read.go \
+	'if e.units != 0 && e.buyer' 'if !s.newest() && e.units != 0 && e.buyer' "${swarm[@]}"
+plant "swarm: a snapshot omits the number of waitlist entries" allocator/ledger/snapshot_read.go \
+	'rec.Status == allocator.StatusWaiting {' 'rec.Status == allocator.StatusWaiting && !s.newest() {' "${swarm[@]}"
+plant "swarm: a snapshot omits a draw" allocator/ledger/snapshot_read.go \
+	'r.readBucket(&b)' 'r.readBucket(&b); if s.newest() { b.policy.DrawLength = 0 }' "${swarm[@]}"
+plant "swarm: a snapshot omits a pause" allocator/ledger/snapshot_read.go \
+	'r.readBucket(&b)' 'r.readBucket(&b); if s.newest() { b.policy.Paused = false }' "${swarm[@]}"
+plant "swarm: a node deletes its audit log when it restarts" router/history/size_limit.go \
+	'os.Remove(s.copyPath())' 'os.Remove(s.path)' "${swarm[@]}"
+plant "swarm: an audit record that no node has stored is not reported" router/history/audit_sender.go \
+	's.noteResult(writes, err == nil)' 's.noteResult(writes, err == nil || true)' "${swarm[@]}"
 
 # The tools that record stock.
 shelf=(./cmd/stockade 'TestShelf$')
