@@ -114,6 +114,20 @@ func TestRenewalOfNothingWarns(t *testing.T) {
 	expectWarnings(t, runCLI(t, "certs", "create", dir))
 }
 
+func TestOnlyANewCAIsAnnounced(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "certs")
+	runCLI(t, "certs", "create", dir, "b").ExpectCodeAndStderr(t, exitOK, "Created a new CA in "+dir)
+
+	// A secret store may strip the final newline.
+	trustedCAs := filepath.Join(dir, "ca.crt")
+	if err := os.WriteFile(trustedCAs, []byte(strings.TrimSpace(testfile.Read(t, trustedCAs))), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := runCLI(t, "certs", "create", dir, "b"); got.ExitCode != exitOK || got.Stderr != "" {
+		t.Errorf("the renewal returned %+v, want success without a message", got)
+	}
+}
+
 func TestDroppedAddressesWarn(t *testing.T) {
 	dir := createCertsWithout(t)
 	expectWarnings(t, runCLI(t, "certs", "create", dir, "a=10.0.0.1,A.shop.example,old.example"))

@@ -65,6 +65,10 @@ func TestCommandsReportWarningsOnce(t *testing.T) {
 		expect(commandLine+" --idempotency-key first", "")
 		expect(commandLine+" --idempotency-key first", replay)
 	}
+	replayed := runCLI(t, "sku", "bulk", "mug", "--pause", "--idempotency-key", "first", "--yes", "--ops-url", "http://"+r.addrs.Ops)
+	if !strings.HasPrefix(replayed.Stdout, "Nothing was changed now.") {
+		t.Errorf("the replay of a bulk change printed %q, want it to say first that nothing was changed", replayed.Stdout)
+	}
 
 	for _, commandLine := range []string{"sku set mug", "sku bulk mug", "sku put mug --replace"} {
 		expect("sku set mug --sale-ends-at 2020-01-01T00:00:00Z", "")

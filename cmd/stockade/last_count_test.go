@@ -55,8 +55,10 @@ func TestCommandsNameTheLastCount(t *testing.T) {
 	for _, commandLine := range []string{
 		"sku restock mug 1", "sku bulk mug --delta 1", "sku import " + note + " --delivery DN-2", "reservation return " + id + " mug=1 --from shipped",
 	} {
-		expect(commandLine+" --happened-at "+before, "already includes this movement")
+		expect(commandLine+" --happened-at "+before, "already includes")
 	}
+	unshippedReturn := "reservation return " + sell("mug") + " --all --from shipped --happened-at " + before
+	expect(unshippedReturn, "Warning: ") // No unit returns, so the only warning is that the units stay sold.
 	keyedReturn := "reservation return " + id + " mug=1 --from shipped --json --idempotency-key k --happened-at " + before
 	expect(keyedReturn, "Warning: mug: The stock on hand does not change")
 	expect(keyedReturn, "Warning: ") // A replay has only its own warning.

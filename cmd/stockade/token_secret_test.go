@@ -120,6 +120,21 @@ func TestFirstAdminTokenIsNotDiscarded(t *testing.T) {
 	}
 }
 
+func TestTokenNeedsAWritableOutput(t *testing.T) {
+	readOnly, err := os.Open(testfile.Write(t, "token", ""))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer readOnly.Close()
+	node := httptest.NewServer(&fakeTokenAPI{changeStatus: http.StatusOK})
+	defer node.Close()
+	stderr := new(errorOutput)
+	code := run(t.Context(), strings.Fields("token create shop --role checkout --ops-url "+node.URL), readOnly, stderr)
+	if code != exitError || !strings.Contains(stderr.String(), "nothing was changed, because the output is not writable") {
+		t.Errorf("the exit code is %d and the error is %q, want a failure before the change", code, stderr.String())
+	}
+}
+
 func TestTokenFileIsPrivateBeforeTheRequest(t *testing.T) {
 	file, err := os.OpenFile(filepath.Join(t.TempDir(), "shop.token"), os.O_WRONLY|os.O_CREATE, 0o644)
 	if err != nil {

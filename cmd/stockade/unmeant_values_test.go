@@ -111,6 +111,23 @@ func TestConfigPrintHidesCollectorCredentials(t *testing.T) {
 			t.Errorf("for %s, config print printed %s, want the value %s", url, got.Stdout, want)
 		}
 	}
+	got := runCLI(t, "config", "print", "--ops-url", "http://ann:opensesame@node:8401")
+	if want := fmt.Sprintf("ops-url: %q\n", settings.HiddenText); !strings.Contains(got.Stdout, want) {
+		t.Errorf("config print printed %s, want %s", got.Stdout, want)
+	}
+	got = runCLI(t, "config", "print", "--otlp", "http://ann:opensesame@collector:4318/v1/traces")
+	if !strings.Contains(got.Stderr, "without a path") || strings.Contains(got.Stderr, "opensesame") {
+		t.Errorf("for an invalid URL, config print returned %+v, want an error without the password", got)
+	}
+}
+
+func TestValuesThatLookOmittedAreRejected(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(acceptEveryRequest))
+	defer node.Close()
+	runCLI(t, "backup", "", "--ops-url", node.URL).ExpectCodeAndStderr(t, exitUsage, "the destination is empty")
+	for _, zero := range []string{"0001-01-01T00:00:00Z", "1970-01-01T00:00:00Z"} {
+		runCLI(t, "sku", "restock", "mug", "1", "--happened-at", zero, "--ops-url", node.URL).ExpectCodeAndStderr(t, exitUsage, "--happened-at")
+	}
 }
 
 // TestTargetFromConfigurationFile covers the sources of the address that TestCommonFlags does not.

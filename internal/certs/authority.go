@@ -1,7 +1,6 @@
 package certs
 
 import (
-	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -80,8 +79,9 @@ func OpenAuthority(dir string) (*Authority, error) {
 		return nil, err
 	}
 	// The key is a stray one, or that of a removed CA, or RotateCA was interrupted. Only a rotation is safe in all cases.
-	if own := encodePEM("CERTIFICATE", a.cert.Leaf.Raw); !bytes.Contains(a.trustedPEM, own) {
-		return nil, fmt.Errorf(`cannot use %s, because %w, and %s belongs to a CA that is not in %s: put the right file back, `+
+	trusted, _ := parseCertificates(a.trustedPEM) // The previous check has parsed them too.
+	if !slices.ContainsFunc(trusted, a.cert.Leaf.Equal) {
+		return nil, fmt.Errorf(`cannot use %s, because %w (%s belongs to a CA that is not in %s): put the right file back, `+
 			`or rotate the CA, as "stockade certs --help" describes`, a.dir, ErrNoAuthorityKey, authorityKeyFile, trustedCAsFile)
 	}
 	return a, nil

@@ -192,8 +192,11 @@ func (s *certSet) load(files [][]byte) error {
 	if err != nil {
 		return err
 	}
-	if err := verifyChain(s.ownCert, s.roots); IsExpiredError(err) {
-		return fmt.Errorf("%s: %w (%w)", certFile, ErrExpired, err)
+	err = verifyChain(s.ownCert, s.roots)
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		// The original text has the current time, but a service logs a failed reload only when the same error repeats.
+		invalid.Detail = fmt.Sprintf("it is valid from %s to %s", invalid.Cert.NotBefore.Format(time.RFC3339), invalid.Cert.NotAfter.Format(time.RFC3339))
+		return fmt.Errorf("%s: %w (%w)", certFile, ErrExpired, invalid)
 	} else if err != nil {
 		return fmt.Errorf("%s is not a valid certificate for this cluster: %w", certFile, err)
 	}

@@ -41,6 +41,22 @@ func TestNodeKeepsItsCertificateUntilItExpires(t *testing.T) {
 	})
 }
 
+func TestReloadOfExpiredCertificateRepeatsItsError(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		ca := newTestAuthority(t)
+		a := openMember(t, ca, "a")
+		_, err := ca.Issue(Member{Name: "a"}, time.Hour)
+		check(t, err)
+		time.Sleep(2 * time.Hour)
+		_, first := a.Reload()
+		time.Sleep(time.Minute)
+		_, second := a.Reload()
+		if !IsExpiredError(first) || !IsExpiredError(second) || first.Error() != second.Error() {
+			t.Errorf("two reloads returned %v and %v, want the same expiry error", first, second)
+		}
+	})
+}
+
 func TestReloadAcceptsOtherNames(t *testing.T) {
 	for name, tt := range map[string]struct{ node, from, to string }{
 		"a wildcard for the node": {node: "a", from: wildcardNodeDir, to: "a"},

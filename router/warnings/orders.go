@@ -54,13 +54,17 @@ func unitsStaySold(from api.ReturnFrom, order *allocator.Reservation) string {
 		"When the shipped units come back, return them as shipped with a new idempotency key."
 }
 
+// HasShippedUnits reports whether any remaining unit of an order is recorded as shipped.
+func HasShippedUnits(order *api.Reservation) bool {
+	if order.Unshipped == nil {
+		return len(order.Shipped) > 0
+	}
+	return sumUnits(order.Lines) > sumUnits(order.Unshipped)
+}
+
 // NoShipmentToCancel returns the warning for the cancellation of all shipments of an order, given its state before.
 func NoShipmentToCancel(order *api.Reservation) string {
-	hasShippedUnits := len(order.Shipped) > 0
-	if order.Unshipped != nil {
-		hasShippedUnits = sumUnits(order.Lines) > sumUnits(order.Unshipped)
-	}
-	if hasShippedUnits {
+	if HasShippedUnits(order) {
 		return ""
 	}
 	return "No shipment was canceled, because the order has no units that are recorded as shipped. " +

@@ -21,7 +21,8 @@ func IncludedInCount(happenedAt, countedAt api.Time, zone *time.Location) string
 	}
 	const layout = "The stock on hand does not change, because the count of %s already includes this movement of %s. %s"
 	// Entering the movement again would return or cancel further units of an order.
-	advice := "If it came after that count, correct its time. If it is already recorded, adjust the stock by its units, or count again."
+	advice := "That is correct if the movement came before the count. " +
+		"Otherwise, correct its time before you record it, or adjust the stock by its units afterward."
 	moved, counted := happenedAt.Time().In(zone), countedAt.Time().In(zone)
 	movedText := FormatTime(happenedAt, zone)
 	switch {

@@ -66,6 +66,14 @@ func (b *browser) checkRepeatedDeliveryNote() {
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-77", "sku,quantity\nshirt-xl,5\n", nil)
 	b.expectStock("shirt", "15 0 15")
 	b.expectStock("shirt-xl", "5 0 5")
+
+	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-78", "sku,quantity\nshirt-xl,5\n", nil)
+	b.selectShownSKUs()
+	restock("DN-78")
+	b.clickButton("Add anyway")
+	b.waitForMessage("Added 5 units to shirt. Added 5 units to shirt-xl.")
+	b.expectStock("shirt", "20 0 20")
+	b.expectStock("shirt-xl", "15 0 15")
 }
 
 func (b *browser) checkBundleAndPreorder() {

@@ -97,7 +97,7 @@ func ShowEffectOfCounts(w io.Writer, r *api.BulkResult, happenedAt api.Time) {
 	if r.LastCount != nil && happenedAt == 0 && r.RecentCounts == nil { // A recent count has a warning instead.
 		fmt.Fprintln(w, DescribeLastCount(r.LastCount))
 	}
-	if r.IncludedInCount > 0 {
+	if r.IncludedInCount > 1 || r.IncludedInCount == 1 && r.Warning == "" { // The warning describes only one SKU.
 		fmt.Fprintf(w, "The stock on hand of %s does not change, because a count after --happened-at already includes these units.\n",
 			wording.Count(r.IncludedInCount, "SKU"))
 	}

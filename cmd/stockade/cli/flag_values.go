@@ -55,7 +55,7 @@ func checkFlagValue(cmd *cobra.Command, f *pflag.Flag, text string) error {
 	for _, name := range f.Annotations[selectorAnnotation] {
 		if other := cmd.Flag(name); other.Value.String() != other.DefValue && strings.TrimSpace(text) == "" {
 			return UsageErrorf(cmd, "nothing was changed, because --%s is empty and --%s cannot be undone: "+
-				"set a value, or omit --%[1]s to select SKUs without it", f.Name, name)
+				"set a value, or remove --%[1]s", f.Name, name)
 		}
 	}
 	if text == "" && f.Annotations[emptyResetsAnnotation] == nil {

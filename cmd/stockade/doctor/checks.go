@@ -106,7 +106,11 @@ const (
 // runChecks runs all checks on the observations and returns their findings.
 func (o *observations) runChecks() (all []Finding) {
 	for _, err := range o.adminURLErrs {
-		f := newFinding(LevelProblem, cmp.Or(admin.TLSAdvice(err), "Start the node, or correct --ops-url"), "request failed: %v", err)
+		advice := cmp.Or(admin.TLSAdvice(err), "Start the node, or correct --ops-url")
+		if o.isClientCertificateRejected(err) {
+			advice = "Check that the certificate in --certs is from the cluster's CA, or pass a valid token"
+		}
+		f := newFinding(LevelProblem, advice, "request failed: %v", err)
 		f.Check = "ops-url"
 		all = append(all, f)
 	}

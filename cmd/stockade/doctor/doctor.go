@@ -106,6 +106,9 @@ func (o *observations) fetchClusterStatus(ctx context.Context, urls []string) {
 	}
 	wg.Wait()
 	for i, base := range urls {
+		if len(o.cluster.Nodes) == 0 {
+			o.scheme, _, _ = strings.Cut(base, "//")
+		}
 		if errs[i] == nil && len(clusters[i].Nodes) == 0 {
 			errs[i] = errors.New("the response lists no nodes")
 		}
@@ -113,7 +116,6 @@ func (o *observations) fetchClusterStatus(ctx context.Context, urls []string) {
 			o.adminURLErrs = append(o.adminURLErrs, fmt.Errorf("%s: %w", base, errs[i]))
 		} else if len(o.cluster.Nodes) == 0 {
 			o.cluster = clusters[i]
-			o.scheme, _, _ = strings.Cut(base, "//")
 		} else if diagnose.UnknownStateFinding(&o.cluster) != nil && clusters[i].ClusterID == o.cluster.ClusterID {
 			first := o.cluster
 			o.cluster = clusters[i]

@@ -206,7 +206,7 @@ func (src source) mergeInto(merged Values, s Scope) error {
 			err = setting.Kind.validate(value.Text)
 		}
 		if err != nil {
-			return fmt.Errorf("setting %s is %q (%s): the value %w", key, text, src.describeOrigin(key), err)
+			return fmt.Errorf("setting %s is %q (%s): the value %w", key, HideIfSecret(key, text), src.describeOrigin(key), err)
 		}
 		if setting.Scope&s != 0 {
 			value.Text = cmp.Or(findIgnoringCase(setting.Kind.allowedValues, value.Text), value.Text)

@@ -57,8 +57,9 @@ export const pendingShards = (/** @type {number[]} */ shards) => `${shards.lengt
 // done is either the words after the changed SKUs, such as 'paused', or a function that returns the whole sentence from
 // their description and their number. wereSelected says that the user had selected the SKUs. missed says what did not
 // happen to the rejected SKUs. retryUndo is set for the result of an undo that can be continued, and isPause for that of a pause.
-// wasWarned says that the user has confirmed the server's warning before the change.
-export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, {wereSelected = false, missed = 'changed', retryUndo = null, isPause = false, wasWarned = false} = {}) {
+// wasWarned says that the user has confirmed the server's warning before the change. earlier is the message that tell returned
+// for the first part of the same action. The result then has no undo, which would revert only its own part.
+export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, {wereSelected = false, missed = 'changed', retryUndo = null, isPause = false, wasWarned = false, earlier = ''} = {}) {
   const warning = (wasWarned && r.total) || r.included_in_count ? null : r.warning; // The dialogs explain a count in local time.
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
   const isListed = !dispatchEvent(new CustomEvent('changed', {detail: r, cancelable: true}));
@@ -71,11 +72,12 @@ export function tell(/** @type {object} */ r, /** @type {string | Function} */ d
     retryUndo && `A temporary error stopped the undo for ${what(r.retryable)}.`,
     r.changed && (r.note ?? describeServedFirst(r)), describeShortfall(r), describeUntimedCounts(r), r.pending_shards && pendingShards(r.pending_shards), warning || (!r.total && 'No SKUs selected.'),
   ];
-  const message = said.filter(Boolean).join(' ');
-  const undoChange = r.id && r.changed > (r.included_in_count ?? 0) ? () => undo(r.id, said[0]) : null; // An undo skips what a count includes.
+  const message = [earlier, ...said].filter(Boolean).join(' ');
+  const undoChange = r.id && !earlier && r.changed > (r.included_in_count ?? 0) ? () => undo(r.id, said[0]) : null; // An undo skips what a count includes.
   if (retryUndo) say(message, true, retryUndo, RETRY_UNDO);
   else if (isPause && (r.retryable || r.pending_shards)) say(withSalesWarning(message), true, undoChange);
   else say(message, r.refused > 0 || r.shortfall > 0 || r.untimed_counts > 0 || Boolean(warning), undoChange);
+  return message;
 }
 
 const RETRY_UNDO = 'Retry undo';
@@ -117,7 +119,7 @@ async function change(/** @type {{select: object}} */ target, /** @type {object}
 const reportChange = (target, act, done) => ({
   onDone(result) {
     target.onDone?.();
-    tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused, wasWarned: isChecked(act) || act.delete});
+    return tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused, wasWarned: isChecked(act) || act.delete, earlier: target.earlierMessage});
   },
   onInterrupted(progress) {
     say(act.paused ? withSalesWarning(LOST) : lostMessage(act), true, progress?.id ? () => undo(progress.id, 'The change was interrupted and may be partly applied.') : null);
@@ -172,6 +174,7 @@ function restock(whole) {
       const n = Number(quantity);
       if (n === 0) throw new Error('Enter a number other than 0.');
       const selection = JSON.stringify(target.select);
+      if (bulkTarget !== target && selection !== sentSelection) throw new Error('This restock may be partly applied. Select the same SKUs again to finish it.');
       if (!time.hasTypedTime() && sentSelection !== selection) await checkCounts();
       if (selection !== JSON.stringify(target.select)) throw new Error('The selection has changed. Click “Update stock” again.');
       const movement = time.answer();
@@ -191,9 +194,9 @@ function restock(whole) {
       const isDelivery = n > 0 && reference.trim() && target.select.skus && sentSelection === undefined;
       if (isDelivery) {
         const {result, remaining} = await importDelivery({skus: target.select.skus, quantity: n, reference: reference.trim(), ...movement});
-        if (result) reportChange(target, act, describe).onDone(result);
+        const earlierMessage = result && reportChange(target, act, describe).onDone(result);
         if (remaining.length === 0) return;
-        bulkTarget = {...target, select: {skus: remaining}};
+        bulkTarget = {...target, select: {skus: remaining}, earlierMessage};
       }
       sentSelection = selection;
       const {ended} = await change(bulkTarget, act, describe, key);

@@ -79,7 +79,6 @@ async function runImport(delivery, withoutStock) {
   const {id, changed, refused, reasons, warnings = []} = await (await send(delivery, {plan})).json();
   if (refused > 0) throw new Error(`${units(refused, 'SKU')} could not be restocked. ${reasons[0]?.detail} Click “Update stock” again to finish.`);
   const rejected = withoutStock.map(({sku, problem}) => ({sku, detail: problem?.detail}));
-  const detailOf = (/** @type {string} */ wanted) => warnings.find(({code}) => code === wanted)?.detail;
   return {
     id,
     total: delivery.skus.length + rejected.length,
@@ -88,8 +87,7 @@ async function runImport(delivery, withoutStock) {
     refused: rejected.length,
     rejected,
     reasons: rejected.slice(0, 1),
-    note: detailOf('waitlist-served-first'),
-    warning: detailOf('untimed-count'),
+    note: warnings.find(({code}) => code === 'waitlist-served-first')?.detail,
   };
 }
 
@@ -107,6 +105,7 @@ export async function importDelivery(delivery) {
   const others = rows.filter((row) => !isImportable(row) && (repeats || !isKnown(row)));
   if (importable.length === 0) return {remaining: namesOf(others)};
   const result = await runImport({...delivery, skus: importable}, others.filter(hasNoStock));
-  const included = rows.filter((row) => row.warning?.code === 'included-in-count').length;
-  return {result: {...result, included_in_count: included}, remaining: namesOf(others.filter((row) => !hasNoStock(row)))};
+  const countWarnings = (/** @type {string} */ code) => rows.filter((row) => isImportable(row) && row.warning?.code === code).length;
+  const counts = {included_in_count: countWarnings('included-in-count'), untimed_counts: countWarnings('untimed-count')};
+  return {result: {...result, ...counts}, remaining: namesOf(others.filter((row) => !hasNoStock(row)))};
 }

@@ -100,6 +100,8 @@ func (b *backupCommand) run(cmd *cobra.Command, args []string) error {
 	info, err := os.Stat(b.destination)
 	b.destinationIsDir = err == nil && info.IsDir()
 	switch {
+	case b.destination == "":
+		return cli.UsageErrorf(cmd, "the destination is empty: name a file or a directory")
 	case b.interval != 0 && b.interval < minBackupInterval:
 		return cli.UsageErrorf(cmd, "--every %v is too short: the minimum is %v", b.interval, minBackupInterval)
 	case b.keepCount < 0:

@@ -3,7 +3,6 @@ package lookupcmd
 import (
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -47,10 +46,7 @@ preview their effect.
 func printSettings(cmd *cobra.Command, loaded settings.Values, origins bool) error {
 	for _, known := range settings.All {
 		v := loaded[known.Name]
-		if mayBeSecret(known.Name, v.Text) {
-			v.Text = settings.HiddenText
-		}
-		line := known.Name + ": " + yamlScalar(v.Text)
+		line := known.Name + ": " + yamlScalar(settings.HideIfSecret(known.Name, v.Text))
 		if origins {
 			line = fmt.Sprintf("%-44s # %s", line, v.Origin)
 			if v.Text == "" && known.DefaultDescription != "" {
@@ -62,21 +58,6 @@ func printSettings(cmd *cobra.Command, loaded settings.Values, origins bool) err
 		}
 	}
 	return nil
-}
-
-// mayBeSecret reports whether the value of a setting may contain credentials.
-func mayBeSecret(name, text string) bool {
-	switch name {
-	case "token":
-		return text != "" && !strings.HasPrefix(text, "@")
-	case "to":
-		return strings.Contains(text, "://") // Any part of a URL can be a secret.
-	case "ops-url":
-		return strings.Contains(text, "@") // A URL has a user.
-	case "otlp":
-		return strings.ContainsAny(text, "@?") // The URL has a user or a query.
-	}
-	return false
 }
 
 // yamlScalar formats text so that a YAML parser reads the same text back. It quotes everything except integers and

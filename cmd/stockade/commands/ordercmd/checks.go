@@ -43,6 +43,9 @@ func checkOrderAction(cmd *cobra.Command, targets []string, id string, body any,
 		if _, ships := body.(api.ShipRequest); ships && order.Unshipped != nil {
 			lines = order.Unshipped
 		}
+		if request, returns := body.(api.ReturnRequest); returns && request.From == api.FromShipped && !warnings.HasShippedUnits(&order) {
+			return check
+		}
 		if _, cancelsShipment := body.(api.CancelShipmentRequest); cancelsShipment {
 			check.Warning = warnings.NoShipmentToCancel(&order)
 		}

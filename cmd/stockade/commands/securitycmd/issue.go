@@ -34,7 +34,7 @@ func createCertsAndGossipKeys(cmd *cobra.Command, dir string, members []certs.Me
 	defer unlock()
 	a, err := certs.OpenAuthority(dir)
 	if errors.Is(err, certs.ErrNoAuthority) {
-		a, err = certs.CreateAuthority(dir)
+		a, err = createAuthority(dir, cmd.ErrOrStderr())
 	}
 	if err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func createCertsAndGossipKeys(cmd *cobra.Command, dir string, members []certs.Me
 	}
 	if len(dirs) == 0 {
 		fmt.Fprintf(warnings, "Warning: nothing was renewed, because %s has no certificate of a node or a router. "+
-			"It now has a CA that no running process trusts. To renew certificates, check the path and the machine. For a new cluster, pass the names of its nodes.\n", dir)
+			"To renew certificates, check the path and the machine. For a new cluster, pass the names of its nodes.\n", dir)
 	}
 	for _, memberDir := range dirs {
 		if err := writeMemberGossipKeys(memberDir, keys, warnings); err != nil {
@@ -62,6 +62,19 @@ func createCertsAndGossipKeys(cmd *cobra.Command, dir string, members []certs.Me
 		}
 	}
 	return dirs, nil
+}
+
+// createAuthority creates the first CA in dir, and says so, because a renewal with a mistyped path would look the same.
+func createAuthority(dir string, notices io.Writer) (*certs.Authority, error) {
+	fullPath, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	a, err := certs.CreateAuthority(dir)
+	if err == nil {
+		fmt.Fprintf(notices, "Created a new CA in %s. An existing cluster does not trust its certificates.\n", fullPath)
+	}
+	return a, err
 }
 
 // issueCerts issues a certificate for each member and returns the members' directories. A member without addresses

@@ -41,6 +41,11 @@ func registerAndPrintSecret(cmd *cobra.Command, request admin.Request, token cre
 	if isOnlyCredential && isNullDevice(cmd.OutOrStdout()) {
 		return errors.New("nothing was changed, because the output is discarded, and you would need the new token to log in: redirect the output to a file")
 	}
+	if file, isFile := cmd.OutOrStdout().(*os.File); isFile {
+		if _, err := file.Write(nil); err != nil {
+			return fmt.Errorf("nothing was changed, because the output is not writable (%w): redirect the output to a file that you own", err)
+		}
+	}
 	if file := regularFileOf(cmd.OutOrStdout()); file != nil {
 		if err := file.Chmod(0o600); err != nil {
 			return fmt.Errorf("nothing was changed, because the output file cannot be made private (%w): redirect the output to a file that you own", err)
