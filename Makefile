@@ -20,6 +20,10 @@ BULK_SKUS ?= 20000
 MOMENTS  ?= 500
 TIMEOUT  ?= 10h
 
+# For make replay and make swarm: the first seed, and the number of seeds that make swarm runs.
+SEED ?= $(or $(TEST_SEED),1)
+RUNS ?= 500
+
 # For make test-paused: the largest number of pauses in each package, and the packages.
 PAUSES   ?= 30
 PACKAGES ?= $$($(GO) list ./... | grep -Ev '/tests/(e2e|clients|clustersim)$$')
@@ -274,14 +278,29 @@ manifests: ## Validate the Kubernetes manifests and the Grafana dashboards again
 	@cd deploy/grafana/schema && $(TEST) -count 1 ./...
 
 ##@ Longer tests
-.PHONY: long-tests sale shelf launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag test-oapi-codegen test-java test-mysql
+.PHONY: long-tests replay-binary replay swarm sale shelf launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag test-oapi-codegen test-java test-mysql
 
 # The longest tests come last, so that most failures show early.
 LONG_TESTS = vulnerabilities test-mysql test-java test-nswag test-oapi-codegen test-runtimes test-systemd test-kubernetes members failover \
-	shelf sale launch upgrades alerts aged model test-paused mutants sim fuzz chaos soak
+	shelf sale launch upgrades alerts aged model test-paused mutants sim swarm fuzz chaos soak
 
 long-tests: ## Run all long tests with a random seed, and print a summary (several hours); ONLY="chaos soak" runs some of them
 	@ONLY='$(ONLY)' scripts/long-tests.sh $(LONG_TESTS)
+
+# This build patches the Go runtime, so a new version of Go can break it. No part of check may depend on it.
+REPLAY_BINARY = bin/replay/clustersim.test
+replay-binary:
+	@overlay=$$($(GO) run ./tests/clustersim/replayoverlay bin/replay/overlay) && \
+	  $(TEST) -c -tags replay -overlay "$$overlay" -o $(REPLAY_BINARY) ./tests/clustersim
+
+replay swarm: FAULTS = 20
+REPLAY_ENV = $(if $(shell [ -w /dev/shm ] && echo yes),TMPDIR=/dev/shm) CLUSTERSIM_FAULTS=$(FAULTS)
+
+replay: replay-binary ## Repeat the run of TestRandomFaults with SEED and FAULTS faults (default 20) exactly, and print the hash of its trace (the first build takes 3 minutes)
+	@$(REPLAY_ENV) TEST_SEED=$(SEED) $(REPLAY_BINARY) -test.run '^TestRandomFaults$$' -test.v -test.timeout 15m
+
+swarm: replay-binary ## Run TestRandomFaults with RUNS seeds (default 500) that start at SEED, and check that the first one repeats exactly (45 minutes)
+	@$(REPLAY_ENV) GO='$(GO)' scripts/swarm.sh $(REPLAY_BINARY) $(SEED) $(RUNS)
 
 sale: ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one active shard, on six, and on a cluster that grows and shrinks; BUYERS per drop (default 400)
 	@scripts/install.sh python3 postgresql
