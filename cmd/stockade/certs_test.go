@@ -3,6 +3,7 @@ package main
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -116,16 +117,23 @@ func TestRenewalOfNothingWarns(t *testing.T) {
 
 func TestOnlyANewCAIsAnnounced(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
-	runCLI(t, "certs", "create", dir, "b").ExpectCodeAndStderr(t, exitOK, "Created a new CA in "+dir)
+	for _, isNew := range []bool{true, false} {
+		stderr := terminalOutput{new(clitest.SyncBuffer)}
+		code := run(t.Context(), []string{"certs", "create", dir, "b"}, io.Discard, stderr)
+		if code != exitOK || strings.Contains(stderr.String(), "Created a new CA in "+dir) != isNew {
+			t.Errorf("the exit code is %d and standard error is %q, want success, and a notice of a new CA: %v", code, stderr.String(), isNew)
+		}
+	}
+}
 
-	// A secret store may strip the final newline.
+// A secret store may strip the final newline.
+func TestRenewalAcceptsReformattedCAFile(t *testing.T) {
+	dir := createCertsWithout(t)
 	trustedCAs := filepath.Join(dir, "ca.crt")
 	if err := os.WriteFile(trustedCAs, []byte(strings.TrimSpace(testfile.Read(t, trustedCAs))), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := runCLI(t, "certs", "create", dir, "b"); got.ExitCode != exitOK || got.Stderr != "" {
-		t.Errorf("the renewal returned %+v, want success without a message", got)
-	}
+	expectWarnings(t, runCLI(t, "certs", "create", dir))
 }
 
 func TestDroppedAddressesWarn(t *testing.T) {

@@ -24,10 +24,10 @@ func TestCommandsNameTheLastCount(t *testing.T) {
 			t.Errorf("%s: got %+v, want exit code 0 and %q once", commandLine, got, want)
 		}
 	}
-	sell := func(sku string) string {
+	sell := func(sku, key string) string {
 		var order api.Reservation
 		request := api.ReserveRequest{SKU: sku, Quantity: 4}
-		apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", sku, request).Decode(t, &order)
+		apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", key, request).Decode(t, &order)
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
 		return order.ID
 	}
@@ -43,7 +43,7 @@ func TestCommandsNameTheLastCount(t *testing.T) {
 	expect("sku count mug 10 --counted-at "+api.TimeOf(countedAt).String(), "last counted")
 	advanceClock(countedAt.Add(48 * time.Hour))
 
-	id := sell("mug")
+	id := sell("mug", "first")
 	note := testfile.Write(t, "note.csv", "SKU,Quantity\nmug,1\n")
 	expect("sku get mug", "last counted")
 	for _, commandLine := range []string{
@@ -57,14 +57,14 @@ func TestCommandsNameTheLastCount(t *testing.T) {
 	} {
 		expect(commandLine+" --happened-at "+before, "already includes")
 	}
-	unshippedReturn := "reservation return " + sell("mug") + " --all --from shipped --happened-at " + before
+	unshippedReturn := "reservation return " + sell("mug", "second") + " --all --from shipped --happened-at " + before
 	expect(unshippedReturn, "Warning: ") // No unit returns, so the only warning is that the units stay sold.
 	keyedReturn := "reservation return " + id + " mug=1 --from shipped --json --idempotency-key k --happened-at " + before
 	expect(keyedReturn, "Warning: mug: The stock on hand does not change")
 	expect(keyedReturn, "Warning: ") // A replay has only its own warning.
 
 	for sku, commandLine := range map[string]string{"cup": "sku delete cup", "pot": "sku bulk pot --delete"} {
-		sell(sku)
+		sell(sku, sku)
 		expect("sku bulk "+sku+" --pause", "1 of 1 SKU changed")
 		expect(commandLine, "4 sold units that are not marked as shipped ("+sku+")")
 	}

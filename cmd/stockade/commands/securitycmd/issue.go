@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/server"
 	"stockade/internal/atomicfile"
 	"stockade/internal/certs"
@@ -64,14 +65,14 @@ func createCertsAndGossipKeys(cmd *cobra.Command, dir string, members []certs.Me
 	return dirs, nil
 }
 
-// createAuthority creates the first CA in dir, and says so, because a renewal with a mistyped path would look the same.
+// createAuthority creates the first CA in dir. It says so on a terminal, because a renewal with a mistyped path would look the same.
 func createAuthority(dir string, notices io.Writer) (*certs.Authority, error) {
 	fullPath, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
 	}
 	a, err := certs.CreateAuthority(dir)
-	if err == nil {
+	if err == nil && cli.IsTerminal(notices) {
 		fmt.Fprintf(notices, "Created a new CA in %s. An existing cluster does not trust its certificates.\n", fullPath)
 	}
 	return a, err
