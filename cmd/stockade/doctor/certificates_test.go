@@ -84,7 +84,7 @@ func TestRejectedCertificateAtTheAdminURL(t *testing.T) {
 	o.scheme = "https:"
 	o.http = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{Certificates: make([]tls.Certificate, 1)}}}
 	o.adminURLErrs = []error{&admin.Problem{Problem: api.Problem{Status: http.StatusUnauthorized}}}
-	if found := o.runChecks()[0]; !strings.Contains(found.Advice, "--certs") {
+	if found := o.runChecks()[0]; !strings.Contains(found.Action, "--certs") {
 		t.Errorf("the first finding is %+v, want advice about --certs", found)
 	}
 }
