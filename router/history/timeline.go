@@ -76,8 +76,8 @@ func (r *Recorder) readTimeline(
 		return Timeline{}, err
 	}
 	now.OnHand = signedOnHand(&now.Sums)
-	now.Buckets = withBucketsOfRows(now.Buckets, rows)
-	if end := r.Now().Unix() + 1; query.To < end && needsRewind(&now, rows) {
+	includesCreation := origin.createdAt+int64(query.Step/time.Second) >= query.From // That row's readings are ignored.
+	if end := r.Now().Unix() + 1; query.To < end && (includesCreation || needsRewind(&now, rows)) {
 		laterQuery := RowQuery{SKU: query.SKU, From: query.To, To: end, Step: day, SkipFlush: query.SkipFlush, SumsOnly: true}
 		later, _, err := r.queryRows(ctx, laterQuery, claimForResponses)
 		if err != nil {

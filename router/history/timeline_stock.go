@@ -4,6 +4,7 @@ package history
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -12,14 +13,16 @@ import (
 	"stockade/router/api"
 )
 
-// stockOrigin identifies the rows that describe the stock on hand of the present SKU.
+// stockOrigin identifies the rows that describe the stock of the present SKU.
 type stockOrigin struct {
 	anchor string // The source of the anchor shard. The zero in another shard's reading of the stock on hand means nothing.
 	// creationRow is the start of the interval in which the SKU was created. Earlier rows belong to a deleted SKU of the
 	// same name, because rows record neither a deletion nor the initial stock.
 	creationRow int64
-	// laterRowsOfDeleted are the anchor's rows between the end of the timeline and creationRow.
-	laterRowsOfDeleted []Row
+	createdAt   int64 // In Unix seconds.
+	// A shard may have no reading of the deleted SKU within the timeline. rowsBefore and rowsAfter therefore have the
+	// deleted SKU's rows around the timeline, by source.
+	rowsBefore, rowsAfter map[string][]Row
 }
 
 // findStockOrigin returns the origin for the result of a query. createdAt is in Unix seconds.
@@ -27,16 +30,33 @@ func (r *Recorder) findStockOrigin(
 	ctx context.Context, query *RowQuery, rows map[string][]Row, createdAt int64, claimMemory func(jsonBytes int64) error,
 ) (stockOrigin, error) {
 	anchor := allocator.AnchorShard(allocator.SKU(query.SKU), r.cfg.Cluster().AnchorShards)
-	origin := stockOrigin{anchor: strconv.Itoa(int(anchor)), creationRow: findCreationRow(rows, query, createdAt, r.Now())}
-	if origin.creationRow <= query.To {
+	origin := stockOrigin{anchor: strconv.Itoa(int(anchor)), creationRow: findCreationRow(rows, query, createdAt, r.Now()), createdAt: createdAt}
+	hasDeletedSKU := false
+	for _, series := range rows {
+		hasDeletedSKU = hasDeletedSKU || len(series) > 0 && series[0].At < origin.creationRow
+	}
+	if !hasDeletedSKU {
 		return origin, nil
 	}
-	laterQuery := RowQuery{SKU: query.SKU, From: query.To, To: origin.creationRow, Step: time.Hour, SkipFlush: query.SkipFlush}
-	later, _, err := r.queryRows(ctx, laterQuery, claimMemory)
-	for _, row := range later[origin.anchor] {
-		row.At = max(row.At, query.To) // The first hour can start before the query.
-		origin.laterRowsOfDeleted = append(origin.laterRowsOfDeleted, row)
+	// read returns the rows of a period, and places them outside the timeline at the time at.
+	read := func(period Period, at int64) (map[string][]Row, error) {
+		if period.isEmpty() {
+			return nil, nil
+		}
+		around, _, err := r.queryRows(ctx, RowQuery{SKU: query.SKU, From: period.From, To: period.To, Step: time.Hour, SkipFlush: true}, claimMemory)
+		for _, series := range around {
+			for i := range series {
+				series[i].At = at
+			}
+		}
+		return around, err
 	}
+	var err error
+	origin.rowsBefore, err = read(Period{max(0, query.From-int64(historyRetention/time.Second)), query.From}, 0)
+	if err != nil {
+		return origin, err
+	}
+	origin.rowsAfter, err = read(Period{query.To, origin.creationRow}, query.To)
 	return origin, err
 }
 
@@ -68,12 +88,10 @@ func signedOnHand(levels *api.Sums) int64 {
 	return min(0, levels.Reserved+levels.Committed+levels.SafetyStock-levels.Short-levels.Backordered)
 }
 
-// withBucketsOfRows adds an empty bucket for each shard that has rows but no bucket, as the shards of a deleted SKU can.
-func withBucketsOfRows(buckets []api.Bucket, rows map[string][]Row) []api.Bucket {
-	buckets = slices.Clone(buckets)
+// emptyBucketsOf returns an empty bucket for each shard that has rows.
+func emptyBucketsOf(rows map[string][]Row) (buckets []api.Bucket) {
 	for source := range rows {
-		shard, err := strconv.Atoi(source)
-		if err == nil && !slices.ContainsFunc(buckets, func(b api.Bucket) bool { return b.Shard == shard }) {
+		if shard, err := strconv.Atoi(source); err == nil {
 			buckets = append(buckets, api.Bucket{Shard: shard})
 		}
 	}
@@ -82,38 +100,51 @@ func withBucketsOfRows(buckets []api.Bucket, rows map[string][]Row) []api.Bucket
 
 // addStockLevels sets the stock levels of a sorted timeline. The other arguments are those of buildTimeline.
 func addStockLevels(data []api.HistoryRow, rows map[string][]Row, now *api.SKU, origin stockOrigin) {
-	// A SKU is deleted without reserved or committed units, so these levels continue across a deletion.
-	for _, b := range now.Buckets {
-		last := ShardStock{Reserved: b.Reserved, Committed: b.Committed}
-		for i, s := range stockAfterEachInterval(data, rows[strconv.Itoa(b.Shard)], last) {
-			data[i].Reserved += s.Reserved
-			data[i].Committed += s.Committed
+	deletedRows := make(map[string][]Row)
+	presentRows := make(map[string][]Row)
+	maps.Copy(deletedRows, origin.rowsBefore)
+	for source, series := range rows {
+		for _, r := range series {
+			// The reading may precede the creation. An old row keeps it, because the changes of old formats are incomplete.
+			if origin.creationRow <= r.At && r.At <= origin.createdAt && !hasUncheckedReservations(r) {
+				r.Stock = nil
+			}
+			if r.At < origin.creationRow {
+				deletedRows[source] = append(deletedRows[source], r)
+			} else {
+				presentRows[source] = append(presentRows[source], r)
+			}
 		}
 	}
-	if !api.IsTracked(now.Tracked) {
-		for i := range data {
-			data[i].Available = now.Available
-		}
-		return
-	}
-	var earlierRows, presentRows []Row
-	for _, r := range rows[origin.anchor] {
-		if r.At == origin.creationRow {
-			r.Stock = nil // The reading may precede the creation.
-		}
-		if r.At < origin.creationRow {
-			earlierRows = append(earlierRows, r)
-		} else {
-			presentRows = append(presentRows, r)
-		}
+	for source, series := range origin.rowsAfter {
+		deletedRows[source] = append(deletedRows[source], series...)
 	}
 	earlier := 0
 	for earlier < len(data) && data[earlier].At < api.Time(origin.creationRow*1000) {
 		earlier++
 	}
 	// The deleted SKU's last state is unknown, and is taken to be empty.
-	addOnHandAndAvailable(data[:earlier], append(earlierRows, origin.laterRowsOfDeleted...), &api.SKU{})
-	addOnHandAndAvailable(data[earlier:], presentRows, now)
+	deleted := &api.SKU{Buckets: emptyBucketsOf(deletedRows)}
+	addReservedAndCommitted(data[:earlier], deletedRows, deleted)
+	addReservedAndCommitted(data[earlier:], presentRows, now)
+	if !api.IsTracked(now.Tracked) {
+		for i := range data {
+			data[i].Available = now.Available
+		}
+		return
+	}
+	addOnHandAndAvailable(data[:earlier], deletedRows[origin.anchor], deleted)
+	addOnHandAndAvailable(data[earlier:], presentRows[origin.anchor], now)
+}
+
+// addReservedAndCommitted adds up these levels of all shards. last is the SKU's state after the rows.
+func addReservedAndCommitted(data []api.HistoryRow, rows map[string][]Row, last *api.SKU) {
+	for _, b := range last.Buckets {
+		for i, s := range stockAfterEachInterval(data, rows[strconv.Itoa(b.Shard)], ShardStock{Reserved: b.Reserved, Committed: b.Committed}) {
+			data[i].Reserved += max(0, s.Reserved)
+			data[i].Committed += max(0, s.Committed)
+		}
+	}
 }
 
 // addOnHandAndAvailable completes intervals that have their reserved and committed units. last is the SKU's state after
@@ -137,7 +168,7 @@ func stockAfterEachInterval(data []api.HistoryRow, series []Row, last ShardStock
 	all := make([]ShardStock, len(data))
 	s := stockBeforeRows(series, last)
 	for i := range data {
-		if len(series) > 0 && api.Time(series[0].At*1000) == data[i].At {
+		for len(series) > 0 && api.Time(series[0].At*1000) <= data[i].At {
 			s.applyRow(&series[0])
 			series = series[1:]
 		}
@@ -161,8 +192,8 @@ func stockBeforeRows(series []Row, last ShardStock) ShardStock {
 	}
 	return ShardStock{
 		OnHand:    last.OnHand - since.OnHand,
-		Reserved:  max(0, last.Reserved-since.Reserved),
-		Committed: max(0, last.Committed-since.Committed),
+		Reserved:  last.Reserved - since.Reserved,
+		Committed: last.Committed - since.Committed,
 	}
 }
 

@@ -12,19 +12,19 @@ import (
 func TestTimelineShowsOnlyStockThatExisted(t *testing.T) {
 	rejection := func(at int64) Row { return Row{At: at, Responses: ResponseCounts{CodeInsufficientStock: 1}} }
 	soldAndShipped := func(at, units int64, reading *ShardStock) Row {
-		return Row{At: at, Reserved: units, Sold: units, RemovedFromCommitted: units, OnHandChange: -units, Stock: reading}
+		return Row{At: at, Reserved: units, CheckedReserved: units, Sold: units, RemovedFromCommitted: units, OnHandChange: -units, Stock: reading}
 	}
-	createdAgain := api.SKU{Sums: api.Sums{OnHand: 500}, Policy: api.Policy{BackorderLimit: 7}, CreatedAt: 70_000}
+	createdAgain := api.SKU{Sums: api.Sums{OnHand: 500}, Policy: api.Policy{BackorderLimit: 7}, Buckets: []api.Bucket{{}}, CreatedAt: 70_000}
 	shippedEarly := api.SKU{
 		Sums: api.Sums{Committed: 1, Short: 50, Backordered: 1}, Policy: api.Policy{BackorderLimit: 100}, Buckets: []api.Bucket{{Committed: 1}},
 	}
 	for name, c := range map[string]struct {
-		rows  map[string][]Row
-		now   api.SKU
-		later []Row // See stockOrigin.laterRowsOfDeleted.
-		step  time.Duration
-		age   time.Duration // The age of the rows.
-		want  string        // The units on hand and the available units of each interval.
+		rows          map[string][]Row
+		now           api.SKU
+		before, after map[string][]Row
+		step          time.Duration
+		age           time.Duration // The age of the rows.
+		want          string        // The units on hand and the available units of each interval.
 	}{
 		"a reading of zero": {
 			rows: map[string][]Row{"0": {soldAndShipped(1, 30, &ShardStock{}), {At: 2, OnHandChange: 4}}},
@@ -33,7 +33,7 @@ func TestTimelineShowsOnlyStockThatExisted(t *testing.T) {
 		},
 		"the zero of another shard": {
 			rows: map[string][]Row{"1": {{At: 1, Reserved: 2, Stock: &ShardStock{Reserved: 2}}}},
-			now:  api.SKU{Sums: api.Sums{OnHand: 9}},
+			now:  api.SKU{Sums: api.Sums{OnHand: 9}, Buckets: []api.Bucket{{Shard: 1, Reserved: 2}}},
 			want: "9/7",
 		},
 		"a shortfall": {
@@ -61,11 +61,28 @@ func TestTimelineShowsOnlyStockThatExisted(t *testing.T) {
 			now:  createdAgain,
 			want: "0/0 500/507",
 		},
-		"a reading after the timeline": {
-			rows:  map[string][]Row{"1": {{At: 1, Reserved: 2}}},
-			later: []Row{{At: 9, OnHandChange: 10, Stock: &ShardStock{OnHand: 60}}},
-			now:   api.SKU{Sums: api.Sums{OnHand: 500}, Buckets: []api.Bucket{{Shard: 1, Reserved: 2}}, CreatedAt: 70_000},
-			want:  "50/48",
+		"readings around the timeline": {
+			before: map[string][]Row{"1": {{Reserved: 2, Sold: 2, Stock: &ShardStock{Committed: 2}}}},
+			rows:   map[string][]Row{"n1": {rejection(1)}},
+			after:  map[string][]Row{"0": {{At: 9, OnHandChange: 10, Stock: &ShardStock{OnHand: 60}}}},
+			now:    createdAgain,
+			want:   "50/48",
+		},
+		"a deletion with sold units": {
+			rows: map[string][]Row{"0": {{At: 1, Reserved: 20, Sold: 20, Stock: &ShardStock{OnHand: 30, Committed: 20}}}, "n1": {rejection(71)}},
+			now:  createdAgain,
+			want: "30/10 500/507",
+		},
+		"a deletion with sold units within a second": {
+			rows: map[string][]Row{"0": {{At: 70, Reserved: 20, CheckedReserved: 20, Sold: 20, Stock: &ShardStock{OnHand: 30, Committed: 20}}}},
+			now:  createdAgain,
+			want: "500/507",
+		},
+		"a deletion with sold units within a step": {
+			rows: map[string][]Row{"0": {{Reserved: 20, CheckedReserved: 20, Sold: 20, Stock: &ShardStock{OnHand: 30, Committed: 20}}}},
+			now:  createdAgain,
+			step: time.Hour,
+			want: "500/507",
 		},
 		"a deletion within a step": {
 			rows: map[string][]Row{"0": {soldAndShipped(0, 30, &ShardStock{})}},
@@ -87,9 +104,10 @@ func TestTimelineShowsOnlyStockThatExisted(t *testing.T) {
 	} {
 		query := &RowQuery{To: secondsPerHour, Step: c.step}
 		origin := stockOrigin{anchor: "0", creationRow: findCreationRow(c.rows, query, int64(c.now.CreatedAt)/1000, time.Unix(100, 0).Add(c.age))}
-		origin.laterRowsOfDeleted = c.later
+		origin.createdAt = int64(c.now.CreatedAt) / 1000
+		origin.rowsBefore = c.before
+		origin.rowsAfter = c.after
 		c.now.OnHand = signedOnHand(&c.now.Sums)
-		c.now.Buckets = withBucketsOfRows(c.now.Buckets, c.rows)
 		var levels []string
 		for _, r := range buildTimeline(c.rows, &c.now, origin) {
 			levels = append(levels, fmt.Sprint(r.OnHand, "/", r.Available))

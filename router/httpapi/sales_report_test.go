@@ -77,11 +77,18 @@ func (h *harness) loadSalesHistory(all []history.Series, unitsPerSecond allocato
 	})
 }
 
+// newHarnessWithOldSKUs advances the virtual time to a day after that of the shards. Rows from before a SKU's creation would
+// belong to a deleted SKU.
+func newHarnessWithOldSKUs(t *testing.T) *harness {
+	time.Sleep(time.Until(time.UnixMilli(int64(fakeNow)).Add(24 * time.Hour)))
+	return newHarness(t)
+}
+
 // TestSellOutIsTheSameInEveryRange sells two units, and removes the unsold units a minute later.
 func TestSellOutIsTheSameInEveryRange(t *testing.T) {
 	for _, unsold := range []int64{0, 8} {
 		simtime.Test(t, func(t *testing.T) {
-			h := newHarness(t)
+			h := newHarnessWithOldSKUs(t)
 			h.createSKU("shoe", 2)
 			h.sellUnits("shoe", 2, "ann")
 			var sku api.SKU
@@ -112,7 +119,7 @@ func TestSellOutIsTheSameInEveryRange(t *testing.T) {
 
 func TestLongHistoryKeepsSellOutAfterRestock(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		h := newHarness(t)
+		h := newHarnessWithOldSKUs(t)
 		h.createSKU("shoe", 7)
 		h.sellUnits("shoe", 2, "ann")
 		var sku api.SKU

@@ -13,12 +13,13 @@ import (
 
 // These SKUs have a special role in the month.
 const (
-	monthBundle   = "kit"
-	monthPreorder = "pre"
-	monthWaitlist = "cam"
-	monthDeleted  = "temp"
-	monthOutlet   = "outlet"
-	monthPostage  = "post"
+	monthBundle       = "kit"
+	monthPreorder     = "pre"
+	monthWaitlist     = "cam"
+	monthDeleted      = "temp"
+	monthNeverShipped = "drop"
+	monthOutlet       = "outlet"
+	monthPostage      = "post"
 )
 
 var (

@@ -296,7 +296,7 @@ func (s *monthShop) compareTables(tables monthTables) error {
 		tables.expect(ctx, `SELECT sku, quantity FROM stockade_movements WHERE reservation IS NULL`, onHand),
 		tables.expect(ctx, `SELECT sku, on_hand FROM stockade_skus`, onHand),
 		tables.expect(ctx, `SELECT reference, quantity FROM stockade_movements WHERE reference LIKE 'PO-%'`, s.deliveries),
-		tables.expect(ctx, `SELECT reservation || ' ' || sku, unshipped FROM stockade_lines WHERE unshipped > 0`, unshipped),
+		tables.expect(ctx, `SELECT reservation || ' ' || sku, unshipped FROM stockade_lines WHERE unshipped > 0 AND sku <> '`+monthNeverShipped+`'`, unshipped),
 		tables.expect(ctx, `SELECT item->>'reference', (item->>'units')::bigint FROM (`+strings.ReplaceAll(listQuery, ":'since'", "'epoch'")+
 			`) AS list (item) WHERE item->>'reference' LIKE 'PO-%'`, s.deliveries))
 }

@@ -201,7 +201,7 @@ func (s *monthShop) missBundle() {
 // restockBeforeDeletion gives the history a reading of the stock, without which it cannot know the stock of a deleted SKU.
 func (s *monthShop) restockBeforeDeletion() { s.restock(monthDeleted, 1) }
 
-// deleteAndCreateAgain replaces a SKU with one that has much more stock, and another policy.
+// deleteAndCreateAgain replaces two SKUs with ones that have another stock and policy.
 func (s *monthShop) deleteAndCreateAgain() {
 	for _, order := range s.orders {
 		if order.reserved[monthDeleted] > 0 {
@@ -213,9 +213,21 @@ func (s *monthShop) deleteAndCreateAgain() {
 		delete(order.withBuyer, monthDeleted)
 	}
 	s.count(monthDeleted, 3)
-	s.changeStock(monthDeleted, "pause", nil)
-	apitest.MustCall(s.t, http.StatusNoContent, http.MethodDelete, s.node.Ops, "/v1/skus/"+monthDeleted, "", nil)
-	s.move("deleted", monthUnits{monthDeleted: s.stock[monthDeleted].onHand}, -1)
-	s.create(monthDeleted, monthStock{onHand: 200, safetyStock: 5}, monthBody{})
-	s.restock(monthDeleted, 1) // The creation adds no row to the history, so the day could otherwise end with the deleted SKU.
+	s.replace(monthDeleted, monthStock{onHand: 200, safetyStock: 5})
+
+	// A SKU that has never had a shipment can be deleted with its sold units.
+	s.create(monthNeverShipped, monthStock{onHand: 30}, monthBody{})
+	order := s.mustSell(monthNeverShipped, 20)
+	s.waitForLevels(monthNeverShipped)
+	s.get("/v1/sales", new(api.SalesPage)) // The history reads the stock.
+	clear(order.unshipped)
+	s.replace(monthNeverShipped, monthStock{onHand: 5})
+}
+
+func (s *monthShop) replace(sku string, stock monthStock) {
+	s.changeStock(sku, "pause", nil)
+	apitest.MustCall(s.t, http.StatusNoContent, http.MethodDelete, s.node.Ops, "/v1/skus/"+sku, "", nil)
+	s.move("deleted", monthUnits{sku: s.stock[sku].onHand}, -1)
+	s.create(sku, stock, monthBody{})
+	s.restock(sku, 1) // The creation adds no row to the history, so the day could otherwise end with the deleted SKU.
 }
