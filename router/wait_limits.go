@@ -57,9 +57,9 @@ func (r *core) proposalDeadlines(ctx context.Context, now time.Time, wait time.D
 		return deadline, waitUntil
 	}
 	waitUntil = now.Add(wait)
-	// The dispatcher and the connection each keep an eighth of a short timeout. The leader needs the rest of the second half.
-	if last := deadline.Add(-min(waitDeadlineMargin, deadline.Sub(now)/2)); waitUntil.After(last) {
-		waitUntil = last
+	if waitUntil.After(deadlineWithMargin(deadline, now, waitDeadlineMargin)) {
+		// The dispatcher and the connection each keep an eighth of a short timeout. The leader needs the rest of the second half.
+		waitUntil = deadline.Add(-min(waitDeadlineMargin, deadline.Sub(now)/2))
 	}
 	return deadline, waitUntil
 }

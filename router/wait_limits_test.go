@@ -40,6 +40,7 @@ func TestWaitAndDeadline(t *testing.T) {
 		{10 * time.Second, time.Second, 10 * time.Second, time.Second},
 		{10 * time.Second, MaxWait, 10 * time.Second, 9500 * time.Millisecond},
 		{time.Second, time.Second, time.Second, 500 * time.Millisecond},
+		{time.Second, 700 * time.Millisecond, time.Second, 700 * time.Millisecond},
 		{100 * time.Millisecond, time.Second, 100 * time.Millisecond, 50 * time.Millisecond},
 		{10 * time.Second, 0, 10 * time.Second, 0},
 	} {
