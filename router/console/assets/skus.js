@@ -1,7 +1,7 @@
 // All SKUs, a page at a time: search and filters, several at once, new ones, and many from a file.
 import {REFRESH, ask, attempt, availableText, count, el, field, isTracked, json, keyed, newKey, rate, skuLink, skuPath, soon, text, units, when} from './ui.js';
 import {addressParameters, saveInAddress} from './address.js';
-import {badge, skuBadgeStatus} from './badges.js';
+import {SALE_STATUS, badge, saleStatus, skuBadgeStatus} from './badges.js';
 import {buyerRequiredOption} from './buyer-required.js';
 import {lastTurn, drawField} from './draw.js';
 import {exportButton} from './export.js';
@@ -174,9 +174,12 @@ async function pagesWithGroup(read, asked, most) {
 // demandOf returns the server's rate and forecast for a SKU. The server has them only for the busiest SKUs.
 const demandOf = (/** @type {string} */ sku) => live.moment?.busy.find((b) => b.sku === sku);
 
+// sellOutTime returns the forecast for a SKU that is on sale. The server keeps a forecast for some seconds after a pause.
+const sellOutTime = (s) => (saleStatus(s) === SALE_STATUS.onSale ? demandOf(s.sku)?.gone_at : undefined);
+
 // byEnd sorts what runs out next to the top. While somebody is at the rows that are shown, these keep their places.
 function byEnd(rows, shown) {
-  const end = (s) => Date.parse(demandOf(s.sku)?.gone_at) || Number.MAX_VALUE;
+  const end = (s) => Date.parse(sellOutTime(s)) || Number.MAX_VALUE;
   return shown ? shown.map((s) => rows.find((r) => r.sku === s.sku) ?? s) : rows.sort((a, b) => end(a) - end(b));
 }
 
@@ -212,6 +215,6 @@ function row(sku, chosen) {
     text(limit, [s.max_per_buyer && `${count(s.max_per_buyer)} per buyer${s.limit_group ? ` across ${s.limit_group}` : ''}`, s.max_per_reservation && `${count(s.max_per_reservation)} per reservation`].filter(Boolean).join(', ') || '–');
     const demand = demandOf(sku);
     text(pace, demand?.rate ? rate(demand.rate) : '–');
-    text(gone, demand?.gone_at ? soon(demand.gone_at) : '–');
+    text(gone, sellOutTime(s) ? soon(sellOutTime(s)) : '–');
   }};
 }
