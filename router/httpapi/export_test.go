@@ -153,3 +153,19 @@ func TestSalesWorkbooksNameTheTimeZone(t *testing.T) {
 		}
 	}
 }
+
+func TestReportWorkbooksNameTheirPeriod(t *testing.T) {
+	h := newHarness(t)
+	for _, path := range []string{"/v1/sales", "/v1/skus/demo/history", "/v1/diary"} {
+		const query = "?since=2026-03-01T00:00:00Z&until=2026-03-02T03:00:00Z&time_zone=Asia/Tokyo"
+		file, _ := h.getWorkbook(path + query)
+		book, err := excelize.OpenReader(bytes.NewReader(file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := []string{"2026-03-01 09:00:00", "2026-03-02 12:00:00"}
+		if rows, _ := book.GetRows(book.GetSheetName(1)); len(rows) != 2 || !slices.Equal(rows[1], want) {
+			t.Errorf("the second sheet of %s is %q, want the period %q", path, rows, want)
+		}
+	}
+}

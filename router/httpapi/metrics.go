@@ -42,7 +42,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_http_requests_total",
-			Help: "Completed HTTP requests, by operation, HTTP status and error code. The code is ok for success, and client-gone if the client disconnected before the response. While a shard is failing, an abandoned request that did not reach its shard keeps its error code.",
+			Help: "Completed HTTP requests, by operation, HTTP status and error code. The code is ok for success, and client-gone if the client disconnected before the response. While a shard is failing, an abandoned request keeps the code shard-unavailable or deadline-exceeded.",
 		}, []string{"operation", "status", "code"}),
 		batchItems: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_http_batch_items_total",

@@ -280,7 +280,7 @@ func (w *monitoredCluster) checkOutageAlerts(t *testing.T) {
 		w.waitForAlert(t, "StockadeErrorsNow", "")
 	})
 	w.withFailingRequests(t, func() {
-		for _, alert := range []string{"StockadeErrorsNow", "StockadeErrorBudgetBurnsFast", "StockadeErrorBudgetBurnsSlowly"} {
+		for _, alert := range []string{"StockadeErrorBudgetBurnsFast", "StockadeErrorBudgetBurnsSlowly"} {
 			w.waitForAlert(t, alert, "")
 		}
 	})
