@@ -31,12 +31,23 @@ assert sent(client.pause, "mug", key=0)["Headers"] != sent(client.pause, "mug", 
 assert sent(client.availabilities, skus=["mug"], buyer_id=b"ann")["Query"] == {"buyer_id": ["ann"]}
 assert sent(client.pause, Sku.MUG)["Path"] == "/v1/skus/mug/pause"
 assert sent(client.find_reservations, sku=Sku.MUG)["Query"] == {"sku": ["mug"]}
+assert sent(client.reserve, sku="mug", quantity=1, wait_ms=None)
+
+class Plain(enum.Enum):
+    MUG = "mug"
+
+for call in lambda: client.pause(Plain.MUG), lambda: client.reserve_batch(reservations=[("mug", 1)]):
+    try:
+        call()
+    except TypeError:
+        continue
+    raise AssertionError("a value without a form in the request was accepted")
 `
 	shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: []string{"NODE=" + startEchoStub(t)}}
 	shell.Run("python3 -B -", []byte(script))
 }
 
-// TestPHPArgumentForms checks that a number is the key of an item in a batch.
+// TestPHPArgumentForms checks the keys of a batch, and an object whose public properties are unset.
 func TestPHPArgumentForms(t *testing.T) {
 	t.Parallel()
 	needClients(t)
@@ -46,9 +57,20 @@ $client = new Stockade\Stockade(getenv('NODE'), timeout: 60);
 foreach ($client->reserveBatch([['idempotency_key' => 4711], ['idempotency_key' => 4712.0]]) as $outcome) {
     echo $outcome->key, ';';
 }
+try {
+    $client->reserveBatch([['sku' => 'mug']], 'order-1');
+} catch (InvalidArgumentException) {
+    echo 'rejected;';
+}
+class Metadata { public string $color; }
+try {
+    $client->patchSku('mug', metadata: new Metadata());
+} catch (Stockade\StockadeError) {
+    echo 'sent;';
+}
 `
 	shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "php"), Env: []string{"NODE=" + startEchoStub(t)}}
-	if got, want := string(shell.Run("php", []byte(script))), "4711;4712;"; got != want {
-		t.Errorf("the items had the keys %q, want %q", got, want)
+	if got, want := string(shell.Run("php", []byte(script))), "4711;4712;rejected;sent;"; got != want {
+		t.Errorf("the script printed %q, want %q", got, want)
 	}
 }

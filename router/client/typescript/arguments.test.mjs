@@ -48,6 +48,27 @@ class SingleLine {
   }
 }
 
+class LineWithChoice {
+  any_of = ['mug', 'cup']
+  quantity = 1
+  get sku() {
+    return this.any_of[0]
+  }
+}
+
+class PrivateRefund {
+  #lines = lines
+  toJSON() {
+    return { lines: this.#lines }
+  }
+}
+
+class RefundWithMethod {
+  lines() {
+    return lines
+  }
+}
+
 class Rules {
   get low_at() {
     return 5
@@ -67,12 +88,19 @@ const accepted = {
   'an index and a length': [(client) => client.return('r-1', 1, 5), {}],
   'an index after a request': [(client) => client.return(request, 0), { lines }],
   'the callback of a set': [(client) => client.return(request, request, new Set([request])), { lines }],
-  'the callback of a map': [(client) => client.reserve({ lines }, 'cart-1', new Map()), { lines }],
+  'the callback of a map': [(client) => client.return(request, 'refund-1', new Map([['refund-1', request]])), { lines }],
   'the callback of a stream': [(client) => client.reserve({ lines }, { signal: new AbortController().signal }), { lines }],
   'an array as a key': [(client) => client.reserve({ lines, key: ['order', 1] }), { lines }],
   'NaN in a read': [(client) => client.getReservation('r-1', { limit: Number.NaN }), undefined],
   'an instance with lines, whose other members are no fields': [(client) => client.reserve(new Cart()), { lines }],
   'an instance with a SKU, whose lines are derived': [(client) => client.reserve(new SingleLine()), lines[0]],
+  'a line with a choice, whose SKU is derived': [
+    (client) => client.reserve({ lines: [new LineWithChoice()] }), { lines: [{ any_of: ['mug', 'cup'], quantity: 1 }] },
+  ],
+  'an instance with only toJSON': [(client) => client.return('r-1', new PrivateRefund()), { lines }],
+  'plain options with toJSON': [(client) => client.return('r-1', { toJSON: () => ({ lines }) }), { lines }],
+  'an optional value that is null': [(client) => client.changeSkus({ rules: { low_at: { toJSON: () => null } } }), { rules: { low_at: null } }],
+  'an optional value that is absent': [(client) => client.return('r-1', { lines, reference: { toJSON: () => undefined } }), { lines }],
   'rules with getters': [(client) => client.changeSkus({ rules: new Rules() }), { rules: { low_at: 5 } }],
   'a class instance': [(client) => client.return('r-1', new Refund()), { lines }],
   'a class instance with getters': [(client) => client.return('r-1', new RefundWithGetters()), { lines }],
@@ -98,6 +126,14 @@ const rejected = {
   'options without await': [(client) => client.return('r-1', Promise.resolve({ lines })), /needs await/],
   'a circular structure': [(client) => client.putSku('mug', { metadata: circular }), /circular/],
   'a quantity after an ID': [(client) => client.return('r-1', 1), /invalid options/],
+  'a key and lines after an ID': [(client) => client.return('r-1', 'refund-1', lines), /unexpected argument 3/],
+  'lines as the third argument': [(client) => client.ship('r-1', undefined, lines), /unexpected argument 3/],
+  'a revision and lines after an ID': [(client) => client.confirm('r-1', 0, lines), /unexpected argument 3/],
+  'lines that are a method': [(client) => client.return('r-1', new RefundWithMethod()), /invalid lines/],
+  'NaN as the key of an item': [(client) => client.reserveBatch({ reservations: [{ ...lines[0], idempotency_key: Number.NaN }] }), /idempotency_key/],
+  'an invalid date of a library': [
+    (client) => client.patchSku('mug', { sale_starts_at: { toJSON: () => null, valueOf: () => Number.NaN } }), /invalid sale_starts_at/,
+  ],
   'NaN from toJSON': [(client) => client.patchSku('mug', { low_at: { toJSON: () => Number.NaN } }), /invalid low_at/],
   'NaN inside the result of toJSON': [(client) => client.changeSkus({ rules: { toJSON: () => ({ low_at: Number.NaN }) } }), /invalid low_at/],
 }

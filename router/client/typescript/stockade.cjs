@@ -722,10 +722,7 @@ function requestOf(operation, given) {
   const options = used[parameterCount - 1]
   /** @type {Record<string, unknown>} */
   const request = {}
-  if (!isNoOptions(options)) {
-    if (!isRecord(options)) throw new TypeError(`invalid options: expected an object, but got ${describeValue(options)}`)
-    Object.assign(request, isPlain(options) ? options : fieldsOfInstance(options, shape)) // The spread syntax is slower on Node.js 20.
-  }
+  if (!isNoOptions(options)) Object.assign(request, fieldsOfOptions(options, shape)) // The spread syntax is slower on Node.js 20.
   if (startsWithSubject) request[subject] = first
   for (const name of Object.keys(request)) {
     const value = request[name]
@@ -736,6 +733,18 @@ function requestOf(operation, given) {
   }
   if (isAbsent(request.key)) request.key = isKeyed ? newKey() : undefined
   return request
+}
+
+/**
+ * Returns the fields of a call's options. An instance's toJSON counts only if the instance has no other content.
+ *
+ * @type {(options: unknown, shape: Shape) => Record<string, unknown>}
+ */
+function fieldsOfOptions(options, shape) {
+  if (!isRecord(options)) throw new TypeError(`invalid options: expected an object with named fields, but got ${describeValue(options)}`)
+  const fields = isPlain(options) ? options : fieldsOfInstance(options, shape)
+  if (typeof options.toJSON !== 'function' || (fields !== options && Object.keys(fields).length > 0)) return fields
+  return { key: options.key, signal: options.signal, ...options.toJSON(), toJSON: undefined }
 }
 
 /**
@@ -752,8 +761,9 @@ const isNoOptions = (value) => isAbsent(value) || value === false || value === '
  * @type {(operation: Operation, given: unknown[], startsWithSubject: boolean) => boolean}
  */
 function isCallback(operation, [first, second, third], startsWithSubject) {
-  const hasCollection = Array.isArray(third) || third instanceof Set || third instanceof Map
-  if (hasCollection) return !startsWithSubject || !isRecord(second)
+  if (Array.isArray(third)) return typeof second === 'number' && third[second] === first
+  if (third instanceof Map) return third.get(second) === first
+  if (third instanceof Set) return second === first && third.has(first)
   if (typeof second === 'number') {
     return typeof third === 'number' || (third === undefined && (!startsWithSubject || needsNoOptions(operation)))
   }
@@ -769,24 +779,24 @@ function isCallback(operation, [first, second, third], startsWithSubject) {
 const needsNoOptions = ({ requestClass, subject, shape }) =>
   requestClass === 'read' || shape === shapes.confirm || Object.keys(shape).every((name) => name === subject || name in headerFields)
 
-/** A request has either lines, or the SKU and quantity of a single line. The getter of one form often derives from the other. */
-const alternativeFields = new Map([['lines', 'sku'], ['sku', 'lines'], ['quantity', 'lines'], ['at_least', 'lines']])
+/** These fields exclude each other, such as the lines and the SKU of a single line. The getter of one often derives from the other. */
+const alternativeFields = new Map([['lines', ['sku']], ['sku', ['lines', 'any_of']], ['quantity', ['lines']], ['at_least', ['lines']]])
 
 /**
  * Returns the fields of a class instance, which include its getters for the fields of the API, but not its methods.
+ * A function named lines stays, and fails later, because a request without lines applies to the whole order.
  *
  * @type {(instance: Record<string, unknown>, shape: Shape | null | undefined) => Record<string, unknown>}
  */
 function fieldsOfInstance(instance, shape) {
   const fields = Object.entries(instance)
   for (const name of Object.keys(shape ?? {})) {
-    const alternative = alternativeFields.get(name)
-    const isDerived = alternative !== undefined && shape?.[alternative] !== undefined && Object.hasOwn(instance, alternative)
+    const isDerived = alternativeFields.get(name)?.some((other) => shape?.[other] !== undefined && Object.hasOwn(instance, other))
     if (isDerived || Object.hasOwn(instance, name)) continue
     const value = instance[name]
     if (!isAbsent(value)) fields.push([name, value])
   }
-  return Object.fromEntries(fields.filter(([, value]) => typeof value !== 'function'))
+  return Object.fromEntries(fields.filter(([name, value]) => typeof value !== 'function' || (name === 'lines' && shape?.lines !== undefined)))
 }
 
 /**
@@ -800,10 +810,12 @@ function fieldsOfInstance(instance, shape) {
  */
 function toData(name, given, shape, state) {
   if (isScalar(given)) return given
-  const value = typeof Object(given).toJSON === 'function' ? Object(given).toJSON(name) : given
-  const becomesNull = value === null || (typeof value === 'number' && !Number.isFinite(value)) // An invalid date returns null.
-  if (becomesNull && state.isNullHarmless) return null
-  if (!becomesNull && isScalar(value)) return value
+  const hasToJSON = typeof Object(given).toJSON === 'function'
+  const value = hasToJSON ? Object(given).toJSON(name) : given
+  const isInvalidDate = value === null && Number.isNaN(Object(given).valueOf?.()) // Date libraries have the same convention.
+  const becomesNull = isInvalidDate || (typeof value === 'number' && !Number.isFinite(value))
+  if (becomesNull && state.isNullHarmless && name !== 'idempotency_key') return null // A generated key would hide the mistake.
+  if (!becomesNull && (isScalar(value) || (hasToJSON && value === undefined))) return value
   if (!Array.isArray(value) && !isRecord(value)) throw new TypeError(`invalid ${name}: JSON cannot express ${describeValue(given)}`)
   if (state.ancestors.includes(given)) throw new TypeError(`invalid ${name}: JSON cannot express a circular structure`)
   state.ancestors.push(given)

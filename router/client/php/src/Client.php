@@ -215,6 +215,18 @@ abstract class Client
     }
 
     /**
+     * Throws if a batch method has a key after its items, which PHP would drop. A callback's index is not a key.
+     *
+     * @param list<mixed> $arguments
+     */
+    final protected static function rejectKeyOfBatch(array $arguments): void
+    {
+        if (\is_string($arguments[1] ?? null)) {
+            throw new \InvalidArgumentException('a batch has no key of its own: give each item an idempotency_key');
+        }
+    }
+
+    /**
      * Makes a batch call, and retries only the items that need it.
      *
      * @param array<array<string, mixed>> $items
@@ -646,13 +658,18 @@ abstract class Client
                 self::rejectOpaqueObjects($data === $value ? \get_object_vars($value) : [$name => $data]);
             } elseif (\is_array($value) || $value instanceof \stdClass || $value instanceof \ArrayObject) {
                 self::rejectOpaqueObjects((array) $value);
-            } elseif (\is_object($value) && \json_encode($value) === '{}') {
+            } elseif (\is_object($value) && \json_encode($value) === '{}' && !self::hasPublicProperties($value)) {
                 $type = \get_debug_type($value);
                 throw new \InvalidArgumentException("invalid $name: JSON cannot express a value of type $type, so pass an array");
             } elseif (\is_object($value)) {
                 self::rejectOpaqueObjects(\get_object_vars($value));
             }
         }
+    }
+
+    private static function hasPublicProperties(object $value): bool
+    {
+        return (new \ReflectionObject($value))->getProperties(\ReflectionProperty::IS_PUBLIC) !== [];
     }
 
     /** Encodes a path segment. SKU names that a proxy might change are encoded in base64url. */

@@ -472,6 +472,7 @@ class Stockade extends Client
     public function reserveBatch(
         array $reservations,
     ): array {
+        self::rejectKeyOfBatch(\func_get_args());
         return $this->sendBatch('/v1/reservations/batch', 'reservations', $reservations, 'reservation', ['id', 'status']);
     }
 
@@ -491,6 +492,7 @@ class Stockade extends Client
     public function actionsBatch(
         array $actions,
     ): array {
+        self::rejectKeyOfBatch(\func_get_args());
         return $this->sendBatch('/v1/actions/batch', 'actions', $actions, 'reservation', ['id', 'status']);
     }
 
@@ -1489,6 +1491,7 @@ class Stockade extends Client
     public function countsBatch(
         array $counts,
     ): array {
+        self::rejectKeyOfBatch(\func_get_args());
         return $this->sendBatch('/v1/counts/batch', 'counts', $counts, 'sku', ['sku', 'version']);
     }
 

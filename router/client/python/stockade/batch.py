@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass
-from typing import Any, Generic, Mapping, Optional, Sequence, TypeVar
+from typing import Any, Generic, Mapping, Optional, Sequence, TypeVar, cast
 
 from .attempt import Attempt
 from .call import Call, queue_timeout
@@ -43,7 +43,7 @@ class Batch(Call):
             raise TypeError(f"unexpected argument {min(unexpected)}: a batch has only {items_field}")
         # Retries must send the same items, even if the caller changes them meanwhile.
         items = json.loads(encode_json(given[items_field]))
-        if not isinstance(items, list):
+        if not isinstance(items, list) or not all(isinstance(item, dict) for item in cast(list[object], items)):
             raise TypeError(f"invalid {items_field}: expected a list of dictionaries")
         self._items: list[dict[str, Any]] = items
         self._generated_keys: set[str] = set()

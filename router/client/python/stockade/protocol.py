@@ -118,7 +118,7 @@ def compose(route: Route, given: Mapping[str, Any]) -> Request:
         raise unbuildable(f"{cause.object!r} is not valid Unicode; correct the argument").error(key=rest.get("key")) from cause
     headers = {header: text_of(name, rest.pop(name)) for name, header in HEADERS.items() if name in rest}
     body = encode_json(rest).encode() if rest else b"{}"
-    return Request(route, url, headers, body, rest.get("wait_ms", 0) / 1000)
+    return Request(route, url, headers, body, (rest.get("wait_ms") or 0) / 1000)
 
 
 def text_of(name: str, value: object) -> str:
@@ -129,6 +129,8 @@ def text_of(name: str, value: object) -> str:
         return str(value)
     if isinstance(value, (int, float)):
         has_text = not isinstance(value, bool) and math.isfinite(value)
+    elif isinstance(value, Enum) and not isinstance(value, str) and type(value).__str__ is Enum.__str__:
+        raise TypeError(f"invalid {name}: expected a string, but got {value!r}, so pass its value")
     else:  # Without a method of its own, str returns Python's notation for the value.
         has_text = type(value).__str__ is not object.__str__ and not isinstance(value, (bytes, bytearray))
     if not has_text:
