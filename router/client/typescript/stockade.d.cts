@@ -1096,8 +1096,8 @@ export interface ReserveBatchItem {
   reference?: string
   /**
    * How long to wait for units if too few are available, in milliseconds. By default, the request fails immediately. If
-   * you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting just before the timeout. A retry
-   * with the same idempotency key can use a different `wait_ms`.
+   * you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting up to 500 ms before the timeout. A
+   * retry with the same idempotency key can use a different `wait_ms`.
    */
   wait_ms?: number
 }
@@ -1557,8 +1557,8 @@ export interface ReserveRequest {
   reference?: string | undefined
   /**
    * How long to wait for units if too few are available, in milliseconds. By default, the request fails immediately. If
-   * you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting just before the timeout. A retry
-   * with the same idempotency key can use a different `wait_ms`.
+   * you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting up to 500 ms before the timeout. A
+   * retry with the same idempotency key can use a different `wait_ms`.
    */
   wait_ms?: number | undefined
   /**

@@ -177,7 +177,7 @@ class Stockade extends Client
      *     unchanged.
      * @param int|null $wait_ms How long to wait for units if too few are available, in milliseconds. By default, the
      *     request fails immediately. If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting
-     *     just before the timeout. A retry with the same idempotency key can use a different `wait_ms`.
+     *     up to 500 ms before the timeout. A retry with the same idempotency key can use a different `wait_ms`.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @param int|null $at_least The minimum number of units to accept if fewer than `quantity` are available. Stockade

@@ -1045,8 +1045,8 @@ class ReserveBatchItem(TypedDict):
     """Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged."""
     wait_ms: NotRequired[int]
     """How long to wait for units if too few are available, in milliseconds. By default, the request fails immediately.
-    If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting just before the timeout. A retry
-    with the same idempotency key can use a different `wait_ms`.
+    If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting up to 500 ms before the timeout.
+    A retry with the same idempotency key can use a different `wait_ms`.
     """
 
 
@@ -1489,8 +1489,8 @@ class ReserveRequest(TypedDict):
     """Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged."""
     wait_ms: NotRequired[int]
     """How long to wait for units if too few are available, in milliseconds. By default, the request fails immediately.
-    If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting just before the timeout. A retry
-    with the same idempotency key can use a different `wait_ms`.
+    If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting up to 500 ms before the timeout.
+    A retry with the same idempotency key can use a different `wait_ms`.
     """
     key: NotRequired[str]
     """The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client
@@ -2530,8 +2530,8 @@ class Stockade(Client):
                 to it.
             reference: Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
             wait_ms: How long to wait for units if too few are available, in milliseconds. By default, the request fails
-                immediately. If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting just
-                before the timeout. A retry with the same idempotency key can use a different `wait_ms`.
+                immediately. If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting up to
+                500 ms before the timeout. A retry with the same idempotency key can use a different `wait_ms`.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
             at_least: The minimum number of units to accept if fewer than `quantity` are available. Stockade then
@@ -4015,8 +4015,8 @@ class AsyncStockade(AsyncClient):
                 to it.
             reference: Your own reference, such as an order number, up to 255 bytes. Stockade returns it unchanged.
             wait_ms: How long to wait for units if too few are available, in milliseconds. By default, the request fails
-                immediately. If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting just
-                before the timeout. A retry with the same idempotency key can use a different `wait_ms`.
+                immediately. If you set an `X-Timeout-Ms` that is shorter than the wait, Stockade stops waiting up to
+                500 ms before the timeout. A retry with the same idempotency key can use a different `wait_ms`.
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
             at_least: The minimum number of units to accept if fewer than `quantity` are available. Stockade then
