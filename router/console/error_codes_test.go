@@ -26,7 +26,7 @@ var otherCodes = []string{
 	api.ImportWarningPossiblyUntracked, api.ImportWarningStillTracked, api.ImportWarningAdmitsWaitingBuyers,
 	api.ImportWarningShortfall, api.ImportWarningRecentCount, api.ImportWarningIncludedInCount,
 	api.ImportWarningLimitGroupDiverges, api.ImportWarningShippedIgnored, api.ImportWarningOldWaitlist,
-	api.ImportWarningWaitlistServedFirst,
+	api.ImportWarningWaitlistServedFirst, api.ImportWarningUntimedCount,
 }
 
 func TestScriptsUseOnlyExistingCodes(t *testing.T) {
