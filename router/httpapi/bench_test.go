@@ -69,6 +69,8 @@ func benchmarkRequest(b *testing.B, data http.Handler, path, text string, header
 // newLoopRequestFunc returns a function that serves a request as an event loop does, and returns the status. The shard
 // must respond at once.
 func newLoopRequestFunc(data http.Handler, path, text string, headers ...string) func() int {
+	// The first request may have to wait until the router has found the leader.
+	data.ServeHTTP(&discardResponseWriter{header: http.Header{}}, newRequest(http.MethodPost, path, text, headers...))
 	var respond func()
 	x := &eventloop.Exchange{Finish: func(f func()) { respond = f }}
 	x.Request.CopyFrom(newRequest(http.MethodPost, path, text, headers...))
