@@ -109,8 +109,13 @@ func expectWarnings(t *testing.T, got clitest.Result, texts ...string) {
 
 func TestRenewalOfNothingWarns(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
-	expectWarnings(t, runCLI(t, "certs", "create", dir), "nothing was renewed")
-	expectWarnings(t, runCLI(t, "certs", "create", dir), "nothing was renewed")
+	for _, isNew := range []bool{true, false} {
+		got := runCLI(t, "certs", "create", dir)
+		expectWarnings(t, got, "nothing was renewed")
+		if strings.Contains(got.Stderr, "Created a new CA") != isNew {
+			t.Errorf("standard error is %q, want a notice of a new CA: %v", got.Stderr, isNew)
+		}
+	}
 	expectWarnings(t, runCLI(t, "certs", "create", dir, "a=10.0.0.1"))
 	expectWarnings(t, runCLI(t, "certs", "create", dir))
 }

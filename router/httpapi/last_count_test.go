@@ -40,7 +40,7 @@ func TestDeliveryWithOnlyADate(t *testing.T) {
 		onHand int64
 		text   string // The rejection or the warning.
 	}{
-		{"2026-09-21", 30, "the count of 2026-09-22 00:30:00 CEST already includes this movement of 2026-09-21. That is correct"},
+		{"2026-09-21", 30, "the count of 2026-09-22 00:30:00 CEST already includes this movement of 2026-09-21. If the"},
 		{"2026-09-22", 30, "was counted on that day, at 2026-09-22 00:30:00 CEST"},
 		{"2026-09-22 00:00:00", 30, "Midnight may stand for a missing time of day"},
 		{"2026-09-22 14:00", 50, ""},

@@ -21,8 +21,7 @@ func IncludedInCount(happenedAt, countedAt api.Time, zone *time.Location) string
 	}
 	const layout = "The stock on hand does not change, because the count of %s already includes this movement of %s. %s"
 	// Entering the movement again would return or cancel further units of an order.
-	advice := "That is correct if the movement came before the count. " +
-		"Otherwise, correct its time before you record it, or adjust the stock by its units afterward."
+	advice := "If the movement came after the count, correct its time, or adjust the stock by its units if it is already recorded."
 	moved, counted := happenedAt.Time().In(zone), countedAt.Time().In(zone)
 	movedText := FormatTime(happenedAt, zone)
 	switch {

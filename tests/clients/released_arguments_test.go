@@ -57,11 +57,10 @@ $client = new Stockade\Stockade(getenv('NODE'), timeout: 60);
 foreach ($client->reserveBatch([['idempotency_key' => 4711], ['idempotency_key' => 4712.0]]) as $outcome) {
     echo $outcome->key, ';';
 }
-try {
-    $client->reserveBatch([['sku' => 'mug']], 'order-1');
-} catch (InvalidArgumentException) {
-    echo 'rejected;';
-}
+ini_set('error_log', getenv('LOG'));
+$batches = ['berlin' => [['sku' => 'mug']], 'paris' => [['sku' => 'mug']]];
+array_walk($batches, $client->reserveBatch(...));
+echo substr_count(file_get_contents(getenv('LOG')), 'ignores its second argument'), ' warning;';
 class Metadata { public string $color; }
 try {
     $client->patchSku('mug', metadata: new Metadata());
@@ -69,8 +68,9 @@ try {
     echo 'sent;';
 }
 `
-	shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "php"), Env: []string{"NODE=" + startEchoStub(t)}}
-	if got, want := string(shell.Run("php", []byte(script))), "4711;4712;rejected;sent;"; got != want {
+	env := []string{"NODE=" + startEchoStub(t), "LOG=" + filepath.Join(t.TempDir(), "errors")}
+	shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "php"), Env: env}
+	if got, want := string(shell.Run("php", []byte(script))), "4711;4712;1 warning;sent;"; got != want {
 		t.Errorf("the script printed %q, want %q", got, want)
 	}
 }

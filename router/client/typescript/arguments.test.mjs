@@ -58,6 +58,7 @@ class LineWithChoice {
 
 class PrivateRefund {
   #lines = lines
+  reference = 'refund-1'
   toJSON() {
     return { lines: this.#lines }
   }
@@ -97,7 +98,8 @@ const accepted = {
   'a line with a choice, whose SKU is derived': [
     (client) => client.reserve({ lines: [new LineWithChoice()] }), { lines: [{ any_of: ['mug', 'cup'], quantity: 1 }] },
   ],
-  'an instance with only toJSON': [(client) => client.return('r-1', new PrivateRefund()), { lines }],
+  'an instance with private lines': [(client) => client.return('r-1', new PrivateRefund()), { lines, reference: 'refund-1' }],
+  'lines next to a toJSON without a result': [(client) => client.return('r-1', { lines, toJSON() {} }), { lines }],
   'plain options with toJSON': [(client) => client.return('r-1', { toJSON: () => ({ lines }) }), { lines }],
   'an optional value that is null': [(client) => client.changeSkus({ rules: { low_at: { toJSON: () => null } } }), { rules: { low_at: null } }],
   'an optional value that is absent': [(client) => client.return('r-1', { lines, reference: { toJSON: () => undefined } }), { lines }],

@@ -736,15 +736,14 @@ function requestOf(operation, given) {
 }
 
 /**
- * Returns the fields of a call's options. An instance's toJSON counts only if the instance has no other content.
+ * Returns the fields of a call's options. Their toJSON counts like getters, because it may be the only access to private fields.
  *
  * @type {(options: unknown, shape: Shape) => Record<string, unknown>}
  */
 function fieldsOfOptions(options, shape) {
   if (!isRecord(options)) throw new TypeError(`invalid options: expected an object with named fields, but got ${describeValue(options)}`)
-  const fields = isPlain(options) ? options : fieldsOfInstance(options, shape)
-  if (typeof options.toJSON !== 'function' || (fields !== options && Object.keys(fields).length > 0)) return fields
-  return { key: options.key, signal: options.signal, ...options.toJSON(), toJSON: undefined }
+  if (typeof options.toJSON === 'function') return fieldsOfInstance(options, shape, options.toJSON())
+  return isPlain(options) ? options : fieldsOfInstance(options, shape)
 }
 
 /**
@@ -786,14 +785,14 @@ const alternativeFields = new Map([['lines', ['sku']], ['sku', ['lines', 'any_of
  * Returns the fields of a class instance, which include its getters for the fields of the API, but not its methods.
  * A function named lines stays, and fails later, because a request without lines applies to the whole order.
  *
- * @type {(instance: Record<string, unknown>, shape: Shape | null | undefined) => Record<string, unknown>}
+ * @type {(instance: Record<string, unknown>, shape: Shape | null | undefined, jsonForm?: unknown) => Record<string, unknown>}
  */
-function fieldsOfInstance(instance, shape) {
+function fieldsOfInstance(instance, shape, jsonForm) {
   const fields = Object.entries(instance)
   for (const name of Object.keys(shape ?? {})) {
     const isDerived = alternativeFields.get(name)?.some((other) => shape?.[other] !== undefined && Object.hasOwn(instance, other))
     if (isDerived || Object.hasOwn(instance, name)) continue
-    const value = instance[name]
+    const value = instance[name] ?? Object(jsonForm)[name]
     if (!isAbsent(value)) fields.push([name, value])
   }
   return Object.fromEntries(fields.filter(([name, value]) => typeof value !== 'function' || (name === 'lines' && shape?.lines !== undefined)))

@@ -4094,7 +4094,7 @@ export class Stockade {
    * stock movements has its row in `stock_changes` instead of `data`. The stock levels are approximate, because each
    * shard reports them separately. For the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
    *
-   * To export the rows as an Excel workbook, send `Accept:
+   * To export the rows of `data` as an Excel workbook, send `Accept:
    * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
    */
   getHistory(sku: string, request?: Omit<GetHistoryRequest, 'sku'>): Promise<History>
@@ -4114,7 +4114,7 @@ export class Stockade {
    * stock movements has its row in `stock_changes` instead of `data`. The stock levels are approximate, because each
    * shard reports them separately. For the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
    *
-   * To export the rows as an Excel workbook, send `Accept:
+   * To export the rows of `data` as an Excel workbook, send `Accept:
    * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
    */
   getHistory(request: GetHistoryRequest): Promise<History>

@@ -35,7 +35,7 @@ If the history of the period is incomplete, the command prints a warning, which 
 also the last row of the workbook. During a large sale, the export slows down so
 that it does not delay buyers.`,
 	}
-	sku := cmd.Flags().String("sku", "", "export the sales history of this `SKU` instead, with one row per interval")
+	sku := cmd.Flags().String("sku", "", "export the sales history of this `SKU` instead, without the intervals that have only stock movements")
 	return withReportFlags(cmd, "24h", func(query map[string]string) admin.Request {
 		if *sku != "" {
 			return admin.Request{Path: cli.SKUPath(*sku, "/history"), Query: query}

@@ -35,7 +35,7 @@ func createCertsAndGossipKeys(cmd *cobra.Command, dir string, members []certs.Me
 	defer unlock()
 	a, err := certs.OpenAuthority(dir)
 	if errors.Is(err, certs.ErrNoAuthority) {
-		a, err = createAuthority(dir, cmd.ErrOrStderr())
+		a, err = createAuthority(dir, members, cmd.ErrOrStderr())
 	}
 	if err != nil {
 		return nil, err
@@ -65,14 +65,15 @@ func createCertsAndGossipKeys(cmd *cobra.Command, dir string, members []certs.Me
 	return dirs, nil
 }
 
-// createAuthority creates the first CA in dir. It says so on a terminal, because a renewal with a mistyped path would look the same.
-func createAuthority(dir string, notices io.Writer) (*certs.Authority, error) {
+// createAuthority creates the first CA in dir. It says so, because a renewal with a mistyped path would look the same. A
+// script that names members may be setting up a cluster, and gets no notice.
+func createAuthority(dir string, members []certs.Member, notices io.Writer) (*certs.Authority, error) {
 	fullPath, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
 	}
 	a, err := certs.CreateAuthority(dir)
-	if err == nil && cli.IsTerminal(notices) {
+	if err == nil && (len(members) == 0 || cli.IsTerminal(notices)) {
 		fmt.Fprintf(notices, "Created a new CA in %s. An existing cluster does not trust its certificates.\n", fullPath)
 	}
 	return a, err

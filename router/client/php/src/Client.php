@@ -58,6 +58,7 @@ abstract class Client
     private array $malformed = [];
     /** @var array<string, true> The arguments whose empty values the client has logged. */
     private array $loggedEmpty = [];
+    private bool $hasLoggedKeyOfBatch = false;
     /** @var array<int, SocketTransport> The transports of the nodes that the client has used, by node. */
     private array $sockets = [];
     /** Sends the requests that a SocketTransport declines. */
@@ -215,14 +216,15 @@ abstract class Client
     }
 
     /**
-     * Throws if a batch method has a key after its items, which PHP would drop. A callback's index is not a key.
+     * Logs once that a batch method ignores a key after its items. That is no error, because array_walk passes one too.
      *
      * @param list<mixed> $arguments
      */
-    final protected static function rejectKeyOfBatch(array $arguments): void
+    final protected function logKeyOfBatch(array $arguments): void
     {
-        if (\is_string($arguments[1] ?? null)) {
-            throw new \InvalidArgumentException('a batch has no key of its own: give each item an idempotency_key');
+        if (\is_string($arguments[1] ?? null) && !$this->hasLoggedKeyOfBatch) {
+            $this->hasLoggedKeyOfBatch = true;
+            \error_log('stockade: a batch ignores its second argument. To set keys, give each item an idempotency_key.');
         }
     }
 

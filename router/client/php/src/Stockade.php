@@ -472,7 +472,7 @@ class Stockade extends Client
     public function reserveBatch(
         array $reservations,
     ): array {
-        self::rejectKeyOfBatch(\func_get_args());
+        $this->logKeyOfBatch(\func_get_args());
         return $this->sendBatch('/v1/reservations/batch', 'reservations', $reservations, 'reservation', ['id', 'status']);
     }
 
@@ -492,7 +492,7 @@ class Stockade extends Client
     public function actionsBatch(
         array $actions,
     ): array {
-        self::rejectKeyOfBatch(\func_get_args());
+        $this->logKeyOfBatch(\func_get_args());
         return $this->sendBatch('/v1/actions/batch', 'actions', $actions, 'reservation', ['id', 'status']);
     }
 
@@ -1491,7 +1491,7 @@ class Stockade extends Client
     public function countsBatch(
         array $counts,
     ): array {
-        self::rejectKeyOfBatch(\func_get_args());
+        $this->logKeyOfBatch(\func_get_args());
         return $this->sendBatch('/v1/counts/batch', 'counts', $counts, 'sku', ['sku', 'version']);
     }
 
@@ -1877,7 +1877,7 @@ class Stockade extends Client
      * stock movements has its row in `stock_changes` instead of `data`. The stock levels are approximate, because each
      * shard reports them separately. For the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
      *
-     * To export the rows as an Excel workbook, send `Accept:
+     * To export the rows of `data` as an Excel workbook, send `Accept:
      * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name

@@ -3893,7 +3893,7 @@ class Stockade(Client):
         stock movements has its row in `stock_changes` instead of `data`. The stock levels are approximate, because each
         shard reports them separately. For the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
 
-        To export the rows as an Excel workbook, send `Accept:
+        To export the rows of `data` as an Excel workbook, send `Accept:
         application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
 
         Args:
@@ -5378,7 +5378,7 @@ class AsyncStockade(AsyncClient):
         stock movements has its row in `stock_changes` instead of `data`. The stock levels are approximate, because each
         shard reports them separately. For the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
 
-        To export the rows as an Excel workbook, send `Accept:
+        To export the rows of `data` as an Excel workbook, send `Accept:
         application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
 
         Args:
