@@ -52,7 +52,7 @@ print_variable_names() {
 print_overrides() {
   local name
   print_variable_names | sort -u | while read -r name; do
-    if [ "$name" != ONLY ] && printenv "$name" >/dev/null; then
+    if [ "$name" != ONLY ] && [ "$name" != TEST_SEED ] && printenv "$name" >/dev/null; then
       printf '%s=%s ' "$name" "$(printenv "$name")"
     fi
   done
