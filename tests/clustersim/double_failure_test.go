@@ -14,6 +14,8 @@ import (
 // doubleFailure is a fault that only a cluster with five replicas tolerates.
 var doubleFailure = fault{name: "two hosts fail", inject: failTwoHosts, losesData: true}
 
+func faultsOfFiveReplicas() []fault { return slices.Concat(allFaults, []fault{doubleFailure}) }
+
 // failTwoHosts fails the leader of a shard and a second host. The other hosts must sell before either is repaired.
 func failTwoHosts(sim *simulation, rng *rand.Rand) (func() error, error) {
 	sim.waitUntilSettled()

@@ -20,6 +20,7 @@ type hostHistory struct {
 	cluster  *cluster
 	store    atomic.Pointer[history.Store] // nil on a standalone router, and while the node starts
 	recorder *history.Recorder
+	isKilled atomic.Bool
 	stop     func() // ends the recorder's goroutine, and waits for it
 }
 
@@ -75,7 +76,7 @@ func (hh *hostHistory) startRecorder(members router.Members, dispatcher *shardrp
 	cfg.Cluster = func() history.Cluster { return historyCluster(members) }
 	cfg.ReadStock = dispatcher.ReadStock
 	cfg.LogTime = dispatcher.Directory().EstimatedLogTime
-	cfg.Log = slog.New(slog.NewMultiHandler(hh.cluster.baseConfig.Logger.Handler(), &hh.cluster.auditFailures))
+	cfg.Log = slog.New(slog.NewMultiHandler(hh.cluster.baseConfig.Logger.Handler(), auditFailureLog{hh}))
 	hh.recorder = history.NewRecorder(cfg)
 
 	stopping := make(chan struct{})
@@ -95,6 +96,13 @@ func (hh *hostHistory) flush() {
 	hh.recorder.CloseAuditLog(context.Background())
 	hh.stop()
 	hh.recorder.SendRemaining()
+}
+
+// kill discards the further warnings of the recorder, which runs until close. A killed process would report nothing.
+func (hh *hostHistory) kill() {
+	if hh != nil {
+		hh.isKilled.Store(true)
+	}
 }
 
 // close stops the recorder and closes the store.
@@ -134,25 +142,25 @@ func historyCluster(members router.Members) history.Cluster {
 	}
 }
 
-// auditFailures records why the audit log may lack an entry. It is the log handler of all recorders, because their
-// counters of failures end with their processes. It is safe for concurrent use.
+// auditFailures records why the audit log may lack an entry. It is safe for concurrent use.
 type auditFailures struct {
-	reported   sync.Map     // The keys are the request IDs in the recorders' warnings.
-	lostStores atomic.Int64 // the number of nodes that have lost their store, or were removed with it
+	reported  sync.Map     // The keys are the request IDs in the recorders' warnings.
+	lostDisks atomic.Int64 // the number of nodes that have lost their store with their disk
 }
 
-func (f *auditFailures) noteLostStore() { f.lostStores.Add(1) }
+// auditFailureLog adds the warnings of one process to auditFailures. The recorder's counter of failures has no request IDs.
+type auditFailureLog struct{ *hostHistory }
 
 // Enabled implements slog.Handler.
-func (*auditFailures) Enabled(_ context.Context, level slog.Level) bool {
-	return level >= slog.LevelWarn
+func (l auditFailureLog) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelWarn && !l.isKilled.Load()
 }
 
 // Handle implements slog.Handler.
-func (f *auditFailures) Handle(_ context.Context, record slog.Record) error {
+func (l auditFailureLog) Handle(_ context.Context, record slog.Record) error {
 	record.Attrs(func(attr slog.Attr) bool {
 		if attr.Key == "request_id" {
-			f.reported.Store(attr.Value.String(), true)
+			l.cluster.auditFailures.reported.Store(attr.Value.String(), true)
 		}
 		return true
 	})
@@ -160,7 +168,7 @@ func (f *auditFailures) Handle(_ context.Context, record slog.Record) error {
 }
 
 // WithAttrs implements slog.Handler.
-func (f *auditFailures) WithAttrs([]slog.Attr) slog.Handler { return f }
+func (l auditFailureLog) WithAttrs([]slog.Attr) slog.Handler { return l }
 
 // WithGroup implements slog.Handler.
-func (f *auditFailures) WithGroup(string) slog.Handler { return f }
+func (l auditFailureLog) WithGroup(string) slog.Handler { return l }

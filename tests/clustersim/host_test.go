@@ -285,7 +285,7 @@ func (h *host) losePower(leftover simdisk.CrashMode) error {
 func (h *host) loseDisk() error {
 	err := h.kill()
 	h.dirGeneration, h.disk = h.dirGeneration+1, h.newDisk()
-	h.cluster.auditFailures.noteLostStore()
+	h.cluster.auditFailures.lostDisks.Add(1)
 	return err
 }
 
@@ -298,6 +298,8 @@ func (h *host) abortNode() (oldDir string, err error) {
 	if n == nil {
 		return "", nil
 	}
+	history := h.history
+	history.kill()
 	h.cluster.net.Isolate(h.name, true)
 	h.disk.PowerOff()
 	synctest.Wait() // No goroutine is in the middle of a system call.
@@ -306,7 +308,6 @@ func (h *host) abortNode() (oldDir string, err error) {
 	if err := os.CopyFS(h.dir(), os.DirFS(oldDir)); err != nil {
 		return "", err
 	}
-	history := h.history
 	h.closingNodes.Go(func() {
 		canceled, cancel := context.WithCancel(context.Background())
 		cancel() // A killed node finishes no work and notifies no peers.

@@ -62,7 +62,6 @@ func simulate(t *testing.T, seed uint64, prepare func(*simulation), injectFaults
 		sim = newSimulation(t, seed)
 		prepare(sim)
 		sim.run(func(rng *rand.Rand) { injectFaults(sim, rng) })
-		sim.duration = time.Since(sim.startedAt)
 	})
 	if !t.Failed() {
 		sim.checkHistory(t) // The checker's timeout needs real time.
@@ -109,7 +108,6 @@ type simulation struct {
 	faultyHosts     []*host        // the hosts that the current group of faults affects
 	longestRecovery time.Duration
 	startedAt       time.Time
-	duration        time.Duration
 	timeline        []string // the injected faults, which are logged if the run fails
 	stockLog        stockLog
 	stateHashes     stateHashLog

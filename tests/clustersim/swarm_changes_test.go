@@ -65,7 +65,10 @@ func (s *swarm) startDuringFaults(rng *rand.Rand, what string, request func()) (
 
 // commitDuringFaults is startDuringFaults for a change of the cluster configuration.
 func (s *swarm) commitDuringFaults(rng *rand.Rand, change clusterconfig.Change) (wait func()) {
-	return s.startDuringFaults(rng, fmt.Sprintf("%s %s", change.Op, change.Node), func() { s.commitConfigChange(change) })
+	return s.startDuringFaults(rng, fmt.Sprintf("%s %s", change.Op, change.Node), func() {
+		s.commitConfigChange(change)
+		s.occurred.add(string(change.Op))
+	})
 }
 
 func (s *swarm) joinOf(hosts []*host) clusterChange {
@@ -75,6 +78,7 @@ func (s *swarm) joinOf(hosts []*host) clusterChange {
 			h.setNonMember(false)
 		}
 		s.restartStoppedNodes()
+		s.occurred.add("join")
 		return func() {}
 	}
 }
@@ -84,7 +88,7 @@ func (s *swarm) removeNode(rng *rand.Rand) func() {
 	s.waitUntilSettled()
 	h := pick(rng, s.members()[1:]...) // The final checks call the first host.
 	h.setNonMember(true)
-	s.auditFailures.noteLostStore() // A fault can prevent the handover.
+	s.removed = h
 	return s.commitDuringFaults(rng, clusterconfig.Change{Op: clusterconfig.Remove, Node: shardrpc.NodeID(h.name)})
 }
 
@@ -97,6 +101,7 @@ func (s *swarm) replaceNode(rng *rand.Rand) func() {
 		s.t.Error(err)
 	}
 	s.changeMember(clusterconfig.Replace, h)
+	s.occurred.add("replace")
 	s.restartStoppedNodes()
 	return func() {}
 }
@@ -153,4 +158,5 @@ func (s *swarm) finalizeUpgrade() {
 		time.Sleep(time.Second) // Each attempt asks all nodes.
 		return fmt.Errorf("%d %s", resp.status, resp.body)
 	})
+	s.occurred.add("upgrade")
 }

@@ -114,6 +114,7 @@ func (d *drop) reserve(buyer, key string) (cart api.Reservation, ok bool) {
 		return cart, false
 	}
 	d.decode(resp, &cart)
+	d.occurred.add("accepted cart")
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.accepted = append(d.accepted, acceptedCart{period{sentAt, time.Now()}, cart})
@@ -172,6 +173,7 @@ func (d *drop) pauseAndResume(round int) {
 	d.decode(pause, &before)
 	d.decode(read, &after)
 	if before.Paused && before.EffectiveAt != 0 && before.Version == after.Version {
+		d.occurred.add("effective pause")
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		d.paused = append(d.paused, period{from, to})
@@ -199,7 +201,6 @@ func (d *drop) check() {
 		d.checkTurn(cart.Reservation)
 		d.checkPause(cart)
 	}
-	d.t.Logf("the drop accepted %d carts, and had %d effective pauses", len(d.accepted), len(d.paused))
 }
 
 // checkStockMatches checks that no rejected or canceled cart has kept the units of one of its lines.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"testing"
 	"time"
 
 	"stockade/raftfsm/format"
@@ -12,6 +13,9 @@ import (
 
 // oldestSwarmFormat is the oldest format from which a swarm upgrades. It is the first that has all features of the drop.
 const oldestSwarmFormat = format.Draws
+
+// planStream selects the random numbers of the plans. Any value will do with which TestSeedsOfCICoverAllOptions passes.
+const planStream = 116
 
 // A swarmPlan contains the choices that a seed makes for a whole run. The shoppers' generator selects their features.
 type swarmPlan struct {
@@ -36,7 +40,7 @@ type swarmPlan struct {
 }
 
 func newSwarmPlan(seed uint64) swarmPlan {
-	rng := rand.New(rand.NewPCG(seed, 2))
+	rng := rand.New(rand.NewPCG(seed, planStream))
 	chance := func(percent int) bool { return rng.IntN(100) < percent }
 	p := swarmPlan{
 		layout:       pick(rng, threeNodes, threeNodes, threeNodes, fiveReplicas),
@@ -70,7 +74,7 @@ func newSwarmPlan(seed uint64) swarmPlan {
 
 	candidates := allFaults
 	if p.layout == fiveReplicas {
-		candidates = slices.Concat(allFaults, []fault{doubleFailure})
+		candidates = faultsOfFiveReplicas()
 	}
 	for len(faultsThatKeepData(p.faults)) == 0 { // Changes of the cluster need such a fault.
 		p.faults = slices.DeleteFunc(slices.Clone(candidates), func(fault) bool { return chance(50) })
@@ -82,6 +86,54 @@ func newSwarmPlan(seed uint64) swarmPlan {
 func (p swarmPlan) String() string {
 	return fmt.Sprintf("%d routers, %d active shards, format %d, snapshots %+v, drop %+v",
 		p.routers, p.activeShards, p.format, p.snapshots, p.drop)
+}
+
+// TestSeedsOfCICoverAllOptions checks the plans of the fixed seeds, because CI runs no others.
+func TestSeedsOfCICoverAllOptions(t *testing.T) {
+	if missing := optionsMissingInCI(); len(missing) > 0 {
+		t.Errorf("the plans of CI's seeds lack %q, want every option; choose another planStream", missing)
+	}
+}
+
+func optionsMissingInCI() (missing []string) {
+	isCovered := map[string]bool{}
+	for seed := uint64(1); seed <= ciRuns; seed++ {
+		p := newSwarmPlan(seed)
+		for option, isOn := range map[string]bool{
+			"five replicas":      p.layout == fiveReplicas,
+			"routers":            p.routers > 0,
+			"one active shard":   p.activeShards == 1,
+			"an upgrade":         p.format != format.Newest,
+			"adaptive snapshots": p.snapshots.Adaptive,
+			"scarce stock":       p.isScarce,
+			"buyer IDs":          p.sendsBuyerIDs,
+			"a healed quorum":    p.healsOnlyQuorum,
+			"a join":             p.joiningHosts > 0,
+			"a removal":          p.removesNode,
+			"a replacement":      p.replacesNode,
+			"a drain":            p.drainsNode,
+			"a split":            p.splitTo > 0,
+			"a limit":            p.drop.limit > 0,
+			"a draw":             p.drop.drawSeconds > 0,
+			"pauses":             p.drop.pauses,
+		} {
+			isCovered["a run with "+option] = isCovered["a run with "+option] || isOn
+			isCovered["a run without "+option] = isCovered["a run without "+option] || !isOn
+		}
+		for _, f := range allFaults {
+			isSelected := slices.ContainsFunc(p.faults, func(selected fault) bool { return selected.name == f.name })
+			isCovered[f.name] = isCovered[f.name] || isSelected
+		}
+	}
+	first := newSwarmPlan(1).drop // The race detector runs only this seed.
+	isCovered["all rules of the drop in the first run"] = first.limit > 0 && first.drawSeconds > 0 && first.pauses
+	for option, covered := range isCovered {
+		if !covered {
+			missing = append(missing, option)
+		}
+	}
+	slices.Sort(missing)
+	return missing
 }
 
 // pick returns one of the values at random.

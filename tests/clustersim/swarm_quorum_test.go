@@ -50,6 +50,7 @@ func (s *swarm) checkProgressOfQuorum(rng *rand.Rand) {
 	if late := time.Since(deadline); late > 0 { // One attempt can outlast the deadline.
 		s.t.Errorf("the quorums accepted their writes %v too late", late)
 	}
+	s.occurred.add("write to a quorum")
 	s.endFaults(rng, heals)
 }
 

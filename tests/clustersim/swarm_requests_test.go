@@ -8,7 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"stockade/raftfsm/format"
 	"stockade/router/api"
+	"stockade/shard/shardrpc"
 )
 
 // This file sends the requests of the swarm's clients, and checks the audit log against their responses.
@@ -18,7 +20,7 @@ func (s *swarm) send(req httpRequest) httpResponse {
 	for deadline := time.Now().Add(retryTimeout); !s.t.Failed(); sleepUpTo(s.rand, 200*time.Millisecond) {
 		h := s.randomEntryPoint(s.rand)
 		resp, err := s.sendOnce(h, req)
-		needsUpgrade := bytes.Contains(resp.body, []byte("finalize the upgrade"))
+		needsUpgrade := s.plan.format != format.Newest && bytes.Contains(resp.body, []byte("finalize the upgrade"))
 		isFinal := err == nil && (resp.status < http.StatusInternalServerError && resp.status != http.StatusTooManyRequests || needsUpgrade)
 		switch {
 		case isFinal && s.rand.Float64() >= lostResponseRate:
@@ -38,7 +40,7 @@ func (s *swarm) sendOnce(h *host, req httpRequest) (httpResponse, error) {
 		return h.send(req)
 	}
 	req.requestID = s.audit.nextRequestID()
-	change := acknowledgedChange{request: req, host: h.name, lostStoresBefore: s.auditFailures.lostStores.Load()}
+	change := acknowledgedChange{request: req, host: h.name, lostDisksBefore: s.auditFailures.lostDisks.Load()}
 	resp, err := h.send(req)
 	if resp.succeeded() && !changedNoSKUs(resp) {
 		change.at = time.Since(s.startedAt)
@@ -107,10 +109,10 @@ type auditExpectations struct {
 }
 
 type acknowledgedChange struct {
-	request          httpRequest
-	host             string
-	at               time.Duration
-	lostStoresBefore int64
+	request         httpRequest
+	host            string
+	at              time.Duration
+	lostDisksBefore int64
 }
 
 func (a *auditExpectations) nextRequestID() string {
@@ -128,13 +130,18 @@ func (a *auditExpectations) expect(change acknowledgedChange) {
 
 // checkAuditLog checks that every acknowledged administrative change has its audit record, or that its process has reported
 // a failure. Only two nodes must have a record, so it may also be missing if two nodes have lost their stores since.
+// A removed node has lost its store only if a fault has prevented the handover.
 func (s *swarm) checkAuditLog() {
 	const copies = 2
+	lostStores := s.auditFailures.lostDisks.Load()
+	if s.removed != nil && s.removed.history.store.Load().HandoverState() != shardrpc.HandoverDone {
+		lostStores++
+	}
 	isRecorded := s.readAuditLog()
 	for _, change := range s.audit.changes {
 		req := change.request
 		_, isReported := s.auditFailures.reported.Load(req.requestID)
-		mayBeLost := s.auditFailures.lostStores.Load()-change.lostStoresBefore >= copies
+		mayBeLost := lostStores-change.lostDisksBefore >= copies
 		if !isRecorded[req.requestID] && !isReported && !mayBeLost {
 			s.t.Errorf("%s acknowledged %s (%s %s) at %v, but it has no audit record and no reported failure",
 				change.host, req.requestID, req.method, req.path, change.at)

@@ -90,6 +90,7 @@ func (sh *shoppers) perform(call resolvedCall) {
 	if !resp.succeeded() {
 		return
 	}
+	sh.occurred.add(call.operation())
 	var reservation struct{ ID, Status string }
 	_ = json.Unmarshal(resp.body, &reservation) // Other responses lack these fields.
 
@@ -136,10 +137,12 @@ func (r httpResponse) document() document {
 	return documentOf(&httptest.ResponseRecorder{Code: r.status, Body: bytes.NewBuffer(r.body)})
 }
 
+func (sh *shoppers) deletesSKUs() bool { return sh.generator.features["pause"] }
+
 // checkRetries sends each successful call again whose key must still be retained, and expects a replay.
 func (sh *shoppers) checkRetries() {
 	operations := []string{"reservations", "waitlist", "change", "exchange", "return", "cancel-shipment"}
-	if !sh.generator.features["pause"] { // That feature also deletes SKUs, together with their keys.
+	if !sh.deletesSKUs() { // The keys of a SKU are deleted with it.
 		operations = append(operations, "restock", "adjust", "count", "move")
 	}
 	for _, call := range sh.succeeded {
@@ -188,7 +191,7 @@ func (sh *shoppers) checkServed(sku string) error {
 
 func (sh *shoppers) checkAtRest(sku string) error {
 	resp := sh.send(adminGet("/v1/skus/" + sku + "/audit"))
-	if resp.status == http.StatusNotFound {
+	if resp.status == http.StatusNotFound && sh.deletesSKUs() {
 		return nil
 	}
 	var got reconciliation

@@ -12,7 +12,6 @@ import (
 
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
-	"stockade/tests/checker"
 )
 
 const (
@@ -21,8 +20,6 @@ const (
 	slowSuiteFaults = 8
 	// changePercent is the share of the groups of faults that coincide with the next change of the cluster.
 	changePercent = 70
-	// runsForAllKinds is the number of runs with defaultFaults in which every kind of fault and call must occur.
-	runsForAllKinds = 30
 )
 
 // TestRandomFaults is a swarm test: each seed selects some of the faults, features and changes of the cluster, and runs
@@ -38,7 +35,7 @@ func TestRandomFaults(t *testing.T) {
 		faultsByDefault = slowSuiteFaults
 	}
 	runs, faultsPerRun := uintFromEnv(t, seedsEnv, defaultSeeds), uintFromEnv(t, faultsEnv, faultsByDefault)
-	totals := newSwarmTotals()
+	var occurred occurrences
 	for seed := range testseed.Seeds(t, int(runs), seedsEnv, faultsEnv) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Cleanup(func() {
@@ -46,29 +43,29 @@ func TestRandomFaults(t *testing.T) {
 					t.Logf("to replay the seed with %s: make replay SEED=%d FAULTS=%d", runtime.Version(), seed, faultsPerRun)
 				}
 			})
-			s := &swarm{plan: newSwarmPlan(seed), rand: testseed.NewRand(seed)}
+			s := &swarm{plan: newSwarmPlan(seed), rand: testseed.NewRand(seed), occurred: &occurred}
 			t.Log(s.plan)
-			totals.add(simulate(t, seed, func(sim *simulation) {
+			occurred.addResults(simulate(t, seed, func(sim *simulation) {
 				sim.faultCount = int(faultsPerRun)
 				s.prepare(sim)
 			}, s.run))
 		})
 	}
-	if !t.Failed() && runs > 1 {
-		totals.checkClientsCompeted(t)
-	}
-	if !t.Failed() && runs >= runsForAllKinds && faultsPerRun >= defaultFaults {
-		totals.checkAllKindsOccurred(t)
+	t.Logf("occurrences in %d runs: %v", runs, occurred.counts)
+	if !t.Failed() && faultsPerRun >= defaultFaults {
+		occurred.check(t, runs)
 	}
 }
 
 // A swarm is one run of TestRandomFaults.
 type swarm struct {
 	*simulation
-	plan    swarmPlan
-	rand    *rand.Rand // for all of the swarm's clients; it is safe for concurrent use
-	changes []clusterChange
-	audit   auditExpectations
+	plan     swarmPlan
+	rand     *rand.Rand // for all of the swarm's clients; it is safe for concurrent use
+	changes  []clusterChange
+	removed  *host // nil until a node is removed
+	audit    auditExpectations
+	occurred *occurrences // of all runs
 }
 
 // prepare applies the plan to a simulation that has not started.
@@ -110,6 +107,9 @@ func (s *swarm) run(_ *simulation, rng *rand.Rand) {
 	shoppers.start()
 	drop.start()
 
+	if s.plan.layout == fiveReplicas { // The random faults can include further double failures.
+		s.endFaults(rng, s.startFaults(rng, []fault{doubleFailure}, 1))
+	}
 	s.injectFaultsAndChanges(rng)
 	if s.plan.healsOnlyQuorum && !s.t.Failed() {
 		s.checkProgressOfQuorum(rng)
@@ -159,49 +159,4 @@ func (s *swarm) injectFaultsAndChanges(rng *rand.Rand) {
 
 func faultsThatKeepData(faults []fault) []fault {
 	return slices.DeleteFunc(slices.Clone(faults), func(f fault) bool { return f.losesData })
-}
-
-// swarmTotals adds up several runs, to show that the test still does what it claims.
-type swarmTotals struct {
-	faults       map[string]int
-	completed    map[checker.Kind]int
-	lateOutcomes map[checker.Outcome]int
-}
-
-func newSwarmTotals() swarmTotals {
-	return swarmTotals{faults: map[string]int{}, completed: map[checker.Kind]int{}, lateOutcomes: map[checker.Outcome]int{}}
-}
-
-func (totals swarmTotals) add(sim *simulation) {
-	for name, count := range sim.faultCounts {
-		totals.faults[name] += count
-	}
-	for kind, count := range sim.report.Succeeded {
-		totals.completed[kind] += count
-	}
-	for outcome, count := range sim.lastThirdOutcomes() {
-		totals.lateOutcomes[outcome] += count
-	}
-}
-
-// checkClientsCompeted fails if all runs have sold out early, because such a run tests little.
-func (totals swarmTotals) checkClientsCompeted(t *testing.T) {
-	for _, outcome := range []checker.Outcome{checker.Reserved, checker.InsufficientStock, checker.Canceled} {
-		if totals.lateOutcomes[outcome] == 0 {
-			t.Errorf("the last third of the runs has the outcomes %v, want %s too", totals.lateOutcomes, outcome)
-		}
-	}
-}
-
-func (totals swarmTotals) checkAllKindsOccurred(t *testing.T) {
-	for _, kind := range []checker.Kind{checker.Extend, checker.Change, checker.Ship, checker.Return, checker.Restock, checker.Adjust, checker.Count} {
-		if totals.completed[kind] == 0 {
-			t.Errorf("the completed calls are %v, want at least one of the kind %s", totals.completed, kind)
-		}
-	}
-	for _, f := range allFaults {
-		if totals.faults[f.name] == 0 {
-			t.Errorf("the injected faults are %v, want at least one of the kind %q", totals.faults, f.name)
-		}
-	}
 }
