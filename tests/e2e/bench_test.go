@@ -24,6 +24,9 @@ import (
 // documentedBenchCommand matches the "stockade bench" commands in the documentation.
 var documentedBenchCommand = regexp.MustCompile(`(?m)^(?:go run \./cmd/)?stockade (bench(?: [^|>#\n]*)?)`)
 
+// documentedAdminURL matches the target of such a command, which the test replaces with its own cluster.
+var documentedAdminURL = regexp.MustCompile(`--ops-url[ =]\S+`)
+
 // TestBench briefly runs the benchmark commands from the documentation and the other workloads, in open and closed
 // loops. The benchmark itself verifies that the units add up. The tests in package bench check that this
 // verification detects errors.
@@ -38,7 +41,7 @@ func TestBench(t *testing.T) {
 	for _, page := range []string{"README.md", "docs/operations/load-testing.md"} {
 		for _, m := range documentedBenchCommand.FindAllStringSubmatch(testfile.Read(t, "../../"+page), -1) {
 			if !strings.HasPrefix(m[1], "bench check") { // TestBenchReports covers "bench check".
-				runs = append(runs, m[1])
+				runs = append(runs, documentedAdminURL.ReplaceAllString(m[1], "--ops-url http://"+node.Ops))
 			}
 		}
 	}
