@@ -133,8 +133,17 @@ func addStockLevels(data []api.HistoryRow, rows map[string][]Row, now *api.SKU, 
 		}
 		return
 	}
-	addOnHandAndAvailable(data[:earlier], deletedRows[origin.anchor], deleted)
+	addOnHandAndAvailable(data[:earlier], withoutPolicyChanges(deletedRows[origin.anchor]), deleted)
 	addOnHandAndAvailable(data[earlier:], presentRows[origin.anchor], now)
+}
+
+// withoutPolicyChanges returns a copy of a deleted SKU's rows. Its policy is unknown, so undoing a change would invent units.
+func withoutPolicyChanges(series []Row) []Row {
+	series = slices.Clone(series)
+	for i := range series {
+		series[i].PolicyDelta = 0
+	}
+	return series
 }
 
 // addReservedAndCommitted adds up these levels of all shards. last is the SKU's state after the rows.

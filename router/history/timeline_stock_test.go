@@ -68,6 +68,11 @@ func TestTimelineShowsOnlyStockThatExisted(t *testing.T) {
 			now:    createdAgain,
 			want:   "50/48",
 		},
+		"a deleted SKU whose safety stock was raised": {
+			rows: map[string][]Row{"0": {{At: 1, Reserved: 1, Sold: 1, Stock: &ShardStock{OnHand: 30, Committed: 1}}, {At: 2, PolicyDelta: -5}}},
+			now:  createdAgain,
+			want: "30/29 30/29",
+		},
 		"a deletion with sold units": {
 			rows: map[string][]Row{"0": {{At: 1, Reserved: 20, Sold: 20, Stock: &ShardStock{OnHand: 30, Committed: 20}}}, "n1": {rejection(71)}},
 			now:  createdAgain,

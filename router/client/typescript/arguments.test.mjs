@@ -99,7 +99,10 @@ const accepted = {
     (client) => client.reserve({ lines: [new LineWithChoice()] }), { lines: [{ any_of: ['mug', 'cup'], quantity: 1 }] },
   ],
   'an instance with private lines': [(client) => client.return('r-1', new PrivateRefund()), { lines, reference: 'refund-1' }],
-  'lines next to a toJSON without a result': [(client) => client.return('r-1', { lines, toJSON() {} }), { lines }],
+  'lines next to a toJSON that omits them': [(client) => client.return('r-1', { lines, toJSON: () => ({}) }), { lines }],
+  'private data next to toJSON': [(client) => client.reserve({ items: [], lines: undefined, toJSON: () => ({ lines }) }), { lines }],
+  'a mistyped field from toJSON': [(client) => client.return('r-1', { toJSON: () => ({ line: lines }) }), { line: lines }],
+  'null from toJSON': [(client) => client.changeSkus({ toJSON: () => ({ rules: null }) }), { rules: null }],
   'plain options with toJSON': [(client) => client.return('r-1', { toJSON: () => ({ lines }) }), { lines }],
   'an optional value that is null': [(client) => client.changeSkus({ rules: { low_at: { toJSON: () => null } } }), { rules: { low_at: null } }],
   'an optional value that is absent': [(client) => client.return('r-1', { lines, reference: { toJSON: () => undefined } }), { lines }],
@@ -136,6 +139,7 @@ const rejected = {
   'an invalid date of a library': [
     (client) => client.patchSku('mug', { sale_starts_at: { toJSON: () => null, valueOf: () => Number.NaN } }), /invalid sale_starts_at/,
   ],
+  'options whose toJSON has no result': [(client) => client.return('r-1', { toJSON() {} }), /from toJSON/],
   'NaN from toJSON': [(client) => client.patchSku('mug', { low_at: { toJSON: () => Number.NaN } }), /invalid low_at/],
   'NaN inside the result of toJSON': [(client) => client.changeSkus({ rules: { toJSON: () => ({ low_at: Number.NaN }) } }), /invalid low_at/],
 }

@@ -736,14 +736,20 @@ function requestOf(operation, given) {
 }
 
 /**
- * Returns the fields of a call's options. Their toJSON counts like getters, because it may be the only access to private fields.
+ * Returns the fields of a call's options. The result of their toJSON is sent, unless they are an instance with public fields.
+ * Such an instance often has toJSON for another purpose, so it only supplies the fields of the API that are private.
  *
  * @type {(options: unknown, shape: Shape) => Record<string, unknown>}
  */
 function fieldsOfOptions(options, shape) {
   if (!isRecord(options)) throw new TypeError(`invalid options: expected an object with named fields, but got ${describeValue(options)}`)
-  if (typeof options.toJSON === 'function') return fieldsOfInstance(options, shape, options.toJSON())
-  return isPlain(options) ? options : fieldsOfInstance(options, shape)
+  if (typeof options.toJSON !== 'function') return isPlain(options) ? options : fieldsOfInstance(options, shape)
+  const jsonForm = options.toJSON()
+  const fields = fieldsOfInstance(options, shape)
+  if (!isPlain(options) && Object.keys(fields).length > 0) return fieldsOfInstance(options, shape, jsonForm)
+  if (!isRecord(jsonForm)) throw new TypeError(`invalid options: expected an object from toJSON, but got ${describeValue(jsonForm)}`)
+  const apiFields = Object.entries(fields).filter(([name]) => name in shape || name === 'signal')
+  return { ...Object.fromEntries(apiFields), ...fieldsOfInstance(jsonForm, shape) }
 }
 
 /**
