@@ -198,7 +198,7 @@ func TestSecondRecoveryKeepsTheFirst(t *testing.T) {
 	}
 }
 
-// TestRecoveriesKeepEveryList has lists without a backup of their own, which no backup ID tells apart.
+// TestRecoveriesKeepEveryList has lists without a backup of their own, which no backup ID distinguishes.
 func TestRecoveriesKeepEveryList(t *testing.T) {
 	dataDir, out := createStoppedNode(t), t.TempDir()
 	path := filepath.Join(out, "recovered.backup")

@@ -11,7 +11,7 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// commandRow tells TestCommonFlags how to run a command, and which of its rules apply.
+// commandRow describes how TestCommonFlags runs a command, and which of its rules apply.
 type commandRow struct {
 	node  *httptest.Server // It replaces the default node.
 	args  []string

@@ -229,7 +229,7 @@ func (a *Authority) MemberDirs() (dirs []string, err error) {
 		dir := filepath.Join(a.dir, entry.Name())
 		_, err := os.Lstat(filepath.Join(dir, certFile))
 		if errors.Is(err, fs.ErrPermission) && entry.Name() != "lost+found" {
-			return nil, fmt.Errorf("cannot tell whether %s has a certificate (%w): run the command as the owner of that directory", dir, err)
+			return nil, fmt.Errorf("cannot check whether %s has a certificate (%w): run the command as the owner of that directory", dir, err)
 		}
 		if err == nil {
 			dirs = append(dirs, dir)

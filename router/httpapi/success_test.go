@@ -242,7 +242,7 @@ func (w *successWorld) state() string {
 	return bookkeepingFields.ReplaceAllString(string(text), "")
 }
 
-// writeOutcome is what a client can tell about a write.
+// writeOutcome is what a client can observe of a write.
 type writeOutcome string
 
 const (

@@ -83,7 +83,7 @@ func (s *swarm) joinOf(hosts []*host) clusterChange {
 	}
 }
 
-// removeNode removes a node. If a fault stops that node, nobody restarts it.
+// removeNode removes a node. If a fault stops that node, the test does not restart it.
 func (s *swarm) removeNode(rng *rand.Rand) func() {
 	s.waitUntilSettled()
 	h := pick(rng, s.members()[1:]...) // The final checks call the first host.

@@ -15,7 +15,7 @@ import (
 func CheckNotNodeFile(path string) error {
 	file, err := resolvePath(path)
 	if err != nil {
-		return nil //nolint:nilerr // A file that does not exist belongs to nobody.
+		return nil //nolint:nilerr // A file that does not exist needs no protection.
 	}
 	if dir := clusterconfig.FindOwningDataDir(file, history.FileName); dir != "" {
 		return fmt.Errorf("%s belongs to the node whose data directory is %s: choose another file", path, dir)

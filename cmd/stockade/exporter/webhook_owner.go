@@ -23,7 +23,7 @@ func (h *Webhook) hashOfURL() string {
 
 // warnIfStateIsOfAnotherURL runs before the lock is taken, so that a standby warns before it takes over.
 func (h *Webhook) warnIfStateIsOfAnotherURL() {
-	// Older releases leave the file empty, and Windows lets nobody read a locked file.
+	// Older releases leave the file empty, and on Windows no other process can read a locked file.
 	stored, _ := os.ReadFile(lockPathOf(h.StateFile))
 	if len(stored) == 0 || string(stored) == h.hashOfURL() || h.hasWarnedOfURL {
 		return
