@@ -41,7 +41,7 @@ type cluster struct {
 	trace       *trace       // nil unless the test compares runs
 	// recordsHistory makes the hosts run the sales history and the audit log.
 	recordsHistory bool
-	auditFailures  auditFailures
+	auditFailures  sync.Map // The keys are the request IDs in the warnings about audit records.
 
 	mu              sync.Mutex // guards the following fields
 	rand            *rand.Rand // for the network, the disks and the clocks

@@ -2,9 +2,14 @@ package clustersim
 
 import (
 	"context"
+	"errors"
 	"log/slog"
+	"math"
+	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"stockade/cmd/stockade/server"
 	"stockade/router"
@@ -142,13 +147,32 @@ func historyCluster(members router.Members) history.Cluster {
 	}
 }
 
-// auditFailures records why the audit log may lack an entry. It is safe for concurrent use.
-type auditFailures struct {
-	reported  sync.Map     // The keys are the request IDs in the recorders' warnings.
-	lostDisks atomic.Int64 // the number of nodes that have lost their store with their disk
+// lostAuditRecords returns the request IDs of the audit records that were on the host's lost disks.
+func (h *host) lostAuditRecords() (isLost map[string]bool) {
+	t := h.cluster.t
+	isLost = map[string]bool{}
+	everything := &history.AuditQuery{Before: history.AuditCursorAt(time.Now().Add(time.Hour).UnixMilli()), Limit: math.MaxInt}
+	for _, dir := range h.lostDirs {
+		if _, err := os.Stat(filepath.Join(dir, history.FileName)); errors.Is(err, os.ErrNotExist) {
+			continue // No node has started on this disk.
+		}
+		store, err := history.OpenStore(dir, h.cluster.baseConfig.Logger)
+		if err != nil {
+			t.Fatal(err)
+		}
+		records, err := store.ReadAuditLog(context.Background(), everything)
+		if err := errors.Join(err, store.Close()); err != nil {
+			t.Fatalf("reading the audit log in %s failed: %v", dir, err)
+		}
+		for _, record := range records {
+			isLost[record.ID] = true
+		}
+	}
+	return isLost
 }
 
-// auditFailureLog adds the warnings of one process to auditFailures. The recorder's counter of failures has no request IDs.
+// auditFailureLog adds the warnings of one process to the cluster's auditFailures. The recorder's counter of failures has no
+// request IDs.
 type auditFailureLog struct{ *hostHistory }
 
 // Enabled implements slog.Handler.
@@ -160,7 +184,7 @@ func (l auditFailureLog) Enabled(_ context.Context, level slog.Level) bool {
 func (l auditFailureLog) Handle(_ context.Context, record slog.Record) error {
 	record.Attrs(func(attr slog.Attr) bool {
 		if attr.Key == "request_id" {
-			l.cluster.auditFailures.reported.Store(attr.Value.String(), true)
+			l.cluster.auditFailures.Store(attr.Value.String(), true)
 		}
 		return true
 	})

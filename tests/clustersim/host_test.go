@@ -51,6 +51,7 @@ type host struct {
 
 	mu            sync.Mutex // guards the following fields
 	dirGeneration int        // number of the current data directory
+	lostDirs      []string   // the data directories of lost disks
 	disk          *simdisk.Disk
 	node          *shard.Node  // nil while no node is running
 	history       *hostHistory // of the last process; nil unless the cluster records its history
@@ -284,8 +285,8 @@ func (h *host) losePower(leftover simdisk.CrashMode) error {
 // loseDisk kills the node, and gives the host an empty disk.
 func (h *host) loseDisk() error {
 	err := h.kill()
+	h.lostDirs = append(h.lostDirs, h.dir())
 	h.dirGeneration, h.disk = h.dirGeneration+1, h.newDisk()
-	h.cluster.auditFailures.lostDisks.Add(1)
 	return err
 }
 

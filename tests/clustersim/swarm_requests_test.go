@@ -40,7 +40,7 @@ func (s *swarm) sendOnce(h *host, req httpRequest) (httpResponse, error) {
 		return h.send(req)
 	}
 	req.requestID = s.audit.nextRequestID()
-	change := acknowledgedChange{request: req, host: h.name, lostDisksBefore: s.auditFailures.lostDisks.Load()}
+	change := acknowledgedChange{request: req, host: h.name}
 	resp, err := h.send(req)
 	if resp.succeeded() && !changedNoSKUs(resp) {
 		change.at = time.Since(s.startedAt)
@@ -109,10 +109,9 @@ type auditExpectations struct {
 }
 
 type acknowledgedChange struct {
-	request         httpRequest
-	host            string
-	at              time.Duration
-	lostDisksBefore int64
+	request httpRequest
+	host    string
+	at      time.Duration
 }
 
 func (a *auditExpectations) nextRequestID() string {
@@ -129,20 +128,26 @@ func (a *auditExpectations) expect(change acknowledgedChange) {
 }
 
 // checkAuditLog checks that every acknowledged administrative change has its audit record, or that its process has reported
-// a failure. Only two nodes must have a record, so it may also be missing if two nodes have lost their stores since.
+// a failure. Only two nodes must have a record, so it may also be missing if two nodes have lost their copies of it.
 // A removed node has lost its store only if a fault has prevented the handover.
 func (s *swarm) checkAuditLog() {
 	const copies = 2
-	lostStores := s.auditFailures.lostDisks.Load()
 	if s.removed != nil && s.removed.history.store.Load().HandoverState() != shardrpc.HandoverDone {
-		lostStores++
+		if err := s.removed.loseDisk(); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+	lostCopies := map[string]int{} // by request ID
+	for _, h := range s.hosts {
+		for requestID := range h.lostAuditRecords() {
+			lostCopies[requestID]++
+		}
 	}
 	isRecorded := s.readAuditLog()
 	for _, change := range s.audit.changes {
 		req := change.request
-		_, isReported := s.auditFailures.reported.Load(req.requestID)
-		mayBeLost := lostStores-change.lostDisksBefore >= copies
-		if !isRecorded[req.requestID] && !isReported && !mayBeLost {
+		_, isReported := s.auditFailures.Load(req.requestID)
+		if !isRecorded[req.requestID] && !isReported && lostCopies[req.requestID] < copies {
 			s.t.Errorf("%s acknowledged %s (%s %s) at %v, but it has no audit record and no reported failure",
 				change.host, req.requestID, req.method, req.path, change.at)
 		}
