@@ -146,9 +146,9 @@ func (c *agedCluster) configure(p *proctest.Process, shortLog bool) {
 	if c.fsyncDelay > 0 {
 		// With -D, the node remains the test's child, and strace exits with it. The filter lets all other system
 		// calls run at full speed.
-		inject := fmt.Sprintf("inject=fsync,fdatasync:delay_enter=%d", c.fsyncDelay.Microseconds())
+		inject := fmt.Sprintf("inject=fsync,fdatasync,sync_file_range:delay_enter=%d", c.fsyncDelay.Microseconds())
 		p.CommandPrefix = append(p.CommandPrefix,
-			"strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync", "-e", inject)
+			"strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync,sync_file_range", "-e", inject)
 	}
 }
 

@@ -168,8 +168,8 @@ func (m *machines) freeDisk(p *proctest.Process) {
 // delayFsyncs makes each fsync of a running process take longer, until restore is called.
 func (m *machines) delayFsyncs(p *proctest.Process, delay time.Duration) (restore func()) {
 	m.t.Helper()
-	inject := fmt.Sprintf("inject=fsync,fdatasync:delay_enter=%d", delay.Microseconds())
-	tracer := exec.Command("strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync", "-e", inject,
+	inject := fmt.Sprintf("inject=fsync,fdatasync,sync_file_range:delay_enter=%d", delay.Microseconds())
+	tracer := exec.Command("strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync,sync_file_range", "-e", inject,
 		"-p", strconv.Itoa(p.Cmd.Process.Pid))
 	if err := tracer.Start(); err != nil {
 		m.t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"stockade/internal/platform"
 	"stockade/raftfsm/events"
 	"stockade/shard/storage/wal"
 )
@@ -66,6 +67,18 @@ func (h *History) createSegment(a *appender) error {
 	h.lastNumber = s.number
 	*a = appender{segment: s, file: file, synced: s.clone()}
 	return nil
+}
+
+// syncFullPiece makes the open segment durable if at least platform.PieceBytes are not. A later fsync of the whole
+// segment would delay those of the log.
+//
+// Call it once after all pending events are written. An fsync per piece would limit the rate on a slow disk, and events that
+// leave the buffer before they are written are lost on every replica.
+func (h *History) syncFullPiece(a *appender) error {
+	if a.segment == nil || a.segment.size-a.synced.size < platform.PieceBytes {
+		return nil
+	}
+	return h.syncSegment(a)
 }
 
 // syncSegment makes the open segment durable. A failed fsync can lose its data without a later error, so the segment

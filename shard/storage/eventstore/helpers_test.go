@@ -108,7 +108,11 @@ type testReplica struct {
 
 // open starts a replica whose snapshot includes the entries before next, and whose log ends at replayUntil.
 func (n *testNode) open(dir string, next, replayUntil uint64) *testReplica {
-	r := &testReplica{t: n.t, buffer: events.NewLog(0)}
+	return n.openWithBuffer(dir, next, replayUntil, events.NewLog(0))
+}
+
+func (n *testNode) openWithBuffer(dir string, next, replayUntil uint64, buffer *events.Log) *testReplica {
+	r := &testReplica{t: n.t, buffer: buffer}
 	r.History = n.NewHistory(HistoryConfig{
 		Dir:         dir,
 		Buffer:      r.buffer,

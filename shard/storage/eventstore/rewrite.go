@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
+	"stockade/internal/platform"
 	"stockade/raftfsm/events"
 	"stockade/shard/storage/wal"
 )
@@ -65,7 +67,7 @@ func (h *History) rewriteSegment(ctx context.Context, s *segment, before uint64,
 		return err
 	}
 	err = h.withFile(rewriteName, func(f wal.File) error {
-		_, err := f.WriteAt(filtered, 0)
+		_, err := platform.NewPieceWriter(io.NewOffsetWriter(f, 0), f.Sync).Write(filtered)
 		return errors.Join(err, f.Sync())
 	})
 	if err != nil {

@@ -47,7 +47,12 @@ func (h *History) runWriter() {
 		case <-wake:
 		case request = <-h.requests:
 		}
-		err := h.change(h.stopping, func() error { return h.writeBuffer(request.durable) })
+		err := h.change(h.stopping, func() error {
+			if request.result != nil { // The replay at startup must not wait for an fsync per chunk.
+				return h.writeBuffer(request.durable)
+			}
+			return errors.Join(h.writeBuffer(false), h.syncFullPiece(&h.live))
+		})
 		if h.stopping.Err() == nil {
 			h.reportWrite(err)
 		}
@@ -162,7 +167,11 @@ func (h *History) Backfill(ctx context.Context, r events.Range, at time.Time, en
 			return h.expireBefore(r.Next)
 		}
 		for _, gap := range h.missing(r) {
-			if err := h.appendEntries(&h.backfill, gap, at.UnixMilli(), gap.Select(entries)); err != nil {
+			err := h.appendEntries(&h.backfill, gap, at.UnixMilli(), gap.Select(entries))
+			if err == nil {
+				err = h.syncFullPiece(&h.backfill)
+			}
+			if err != nil {
 				h.reportWrite(err)
 				return err
 			}

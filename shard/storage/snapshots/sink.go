@@ -9,18 +9,20 @@ import (
 	"stockade/internal/platform"
 )
 
-// flushBytes is how much of a snapshot may wait in the page cache. An fsync of the log can queue behind that much data,
-// which takes 8 ms on a volume of 125 MB/s.
-const flushBytes = 1 << 20
-
 // Sink is a snapshot that is being written. It stops the node if a write fails.
 type Sink struct {
 	raft.SnapshotSink
-	store       *Store
-	last        LastEntry
-	size        int64
-	flushedSize int64
-	durable     bool
+	store   *Store
+	last    LastEntry
+	size    int64
+	pieces  *platform.PieceWriter // writes to SnapshotSink
+	durable bool
+}
+
+func (s *Store) newSink(file raft.SnapshotSink, last LastEntry) *Sink {
+	sink := &Sink{SnapshotSink: file, store: s, last: last}
+	sink.pieces = platform.NewPieceWriter(file, sink.writeBack)
+	return sink
 }
 
 // LastEntry returns the last entry that the snapshot covers.
@@ -28,25 +30,21 @@ func (s *Sink) LastEntry() LastEntry { return s.last }
 
 // Write implements io.Writer.
 func (s *Sink) Write(b []byte) (int, error) {
-	n, err := s.SnapshotSink.Write(b)
+	n, err := s.pieces.Write(b)
 	s.size += int64(n)
 	s.store.incompleteBytes.Add(int64(n))
-	if err == nil && s.size-s.flushedSize >= flushBytes {
-		err = s.flush()
-	}
 	if err != nil {
 		return n, s.store.stopNodeAfterWriteError(err)
 	}
 	return n, nil
 }
 
-// flush waits until the disk has taken the content so far. It opens the file again, because Raft does not expose it.
-func (s *Sink) flush() error {
+// writeBack waits until the disk has taken the content so far. It opens the file again, because Raft does not expose it.
+func (s *Sink) writeBack() error {
 	file, err := os.OpenFile(s.store.path(s.ID()+tmpSuffix, StateFile), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	s.flushedSize = s.size
 	return errors.Join(platform.WriteBack(file), file.Close())
 }
 

@@ -202,7 +202,7 @@ func (s *Store) Create(
 	if err := platform.SyncDir(s.path(k.ID() + tmpSuffix)); err != nil {
 		return nil, s.stopNodeAfterWriteError(errors.Join(err, k.Cancel()))
 	}
-	return &Sink{SnapshotSink: k, store: s, last: LastEntry{index, term}}, nil
+	return s.newSink(k, LastEntry{index, term}), nil
 }
 
 // stopNodeAfterWriteError stops the node because a snapshot could not be written, and returns the error that it

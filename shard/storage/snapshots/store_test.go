@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/atomicfile"
+	"stockade/internal/platform"
 	"stockade/internal/testutil/simtime"
 	"stockade/shard/storage/filewatch"
 	"stockade/shard/storage/wal"
@@ -166,7 +167,7 @@ func TestIncompleteSnapshotsAreRemoved(t *testing.T) {
 func TestUnwritableSnapshotStopsTheNode(t *testing.T) {
 	var fatal error
 	s := &Store{cfg: Config{Dir: "DIR", Fatal: func(err error) { fatal = err }}}
-	if _, err := (&Sink{SnapshotSink: brokenSink{}, store: s}).Write([]byte("x")); err == nil || fatal == nil {
+	if _, err := s.newSink(brokenSink{}, LastEntry{}).Write([]byte("x")); err == nil || fatal == nil {
 		t.Fatal("the write did not both fail and stop the node")
 	}
 	for _, want := range []string{"cannot write a snapshot to DIR", "no space left", "The node is exiting"} {
@@ -196,22 +197,19 @@ func TestSnapshotIsCountedOnce(t *testing.T) {
 	}
 }
 
-func TestLargeSnapshotIsFlushedInPieces(t *testing.T) {
-	dir := t.TempDir()
-	k, err := openStore(t, dir).Create(raft.SnapshotVersionMax, 5, 1, raft.Configuration{}, 1, nil)
+// TestLargeSnapshotIsWrittenInPieces hides the snapshot's file, so that the first wait for the disk fails.
+func TestLargeSnapshotIsWrittenInPieces(t *testing.T) {
+	s := openStore(t, t.TempDir())
+	s.cfg.Fatal = func(error) {}
+	k, err := s.Create(raft.SnapshotVersionMax, 5, 1, raft.Configuration{}, 1, nil)
 	check(t, err)
-	const pieces, pieceBytes = 10, flushBytes / 4
-	for range pieces {
-		_, err := k.Write(make([]byte, pieceBytes))
-		check(t, err)
-		if sink := k.(*Sink); sink.size-sink.flushedSize >= flushBytes {
-			t.Fatalf("%d bytes are not flushed, want fewer than %d", sink.size-sink.flushedSize, flushBytes)
-		}
+	_, err = k.Write(make([]byte, 2*platform.PieceBytes))
+	check(t, err)
+	check(t, os.Remove(s.path(k.ID()+tmpSuffix, StateFile)))
+	if n, err := k.Write(make([]byte, 8*platform.PieceBytes)); n != platform.PieceBytes || !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("Write returned %d and %v, want a wait for the disk after %d bytes", n, err, platform.PieceBytes)
 	}
-	check(t, k.Close())
-	if got := openStore(t, dir).NewestSize(); got != pieces*pieceBytes {
-		t.Errorf("NewestSize returned %d, want %d", got, pieces*pieceBytes)
-	}
+	check(t, k.Cancel())
 }
 
 // A leader opens its snapshot for every attempt to reach a follower, so Open must not read the content. A follower

@@ -35,6 +35,12 @@
 // earlier use. An unreadable frame that is followed by valid frames means corruption, and the node does not start
 // (see [DamageError]). [Salvage] reads the remaining frames for a recovery.
 //
+// # Background writes
+//
+// An fsync waits behind everything else that the node has handed to the disk. The next segment is therefore filled with
+// zeros before it is needed, and in small pieces (see [platform.PieceWriter]). The copies from a mostly unused segment
+// are spread over several frames.
+//
 // # Trade-offs
 //
 // If the last frame was acknowledged and later corrupted, it cannot be distinguished from a torn write.

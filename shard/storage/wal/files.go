@@ -67,8 +67,9 @@ func (OS) Create(path string, size int64) error {
 	if err != nil {
 		return err
 	}
+	pieces := platform.NewPieceWriter(f, func() error { return platform.WriteBack(f) })
 	for ; size > 0 && err == nil; size -= int64(len(zeros)) {
-		_, err = f.Write(zeros[:min(size, int64(len(zeros)))])
+		_, err = pieces.Write(zeros[:min(size, int64(len(zeros)))])
 	}
 	if err == nil {
 		err = platform.Sync(f)

@@ -8,17 +8,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/hashicorp/raft"
 )
 
 const (
 	segmentSuffix = ".log"
 
-	// sparseDivisor defines when a segment is sparse. If at most 1/sparseDivisor of a segment is live, its entries
-	// are copied so that the segment can be reused. This limits both the wasted space (to four times the live data)
-	// and the amount of copying.
-	sparseDivisor = 4
+	// The next segment is created once 1/prepareDivisor of the active one is full. That is early enough for a sale at full
+	// speed, and a node that has written little needs only one segment.
+	prepareDivisor = 4
 
 	// maxSpareSegments is the number of unused segments that are kept for reuse. Further ones are deleted.
 	maxSpareSegments = 2
@@ -38,21 +35,19 @@ func parseSegmentName(name string) (file uint32, ok bool) {
 	return uint32(n), ok && err == nil
 }
 
-// segmentResult is the result of creating a segment in the background.
-type segmentResult struct {
-	*segment
-	err error
-}
-
-// createSegmentAsync starts to create a segment in the background. The result arrives on w.pendingSegment.
-func (w *writer) createSegmentAsync() {
+// prepareNextSegment starts to create a segment in the background if the next rotation will need one. The result arrives
+// on w.pendingSegment.
+func (w *writer) prepareNextSegment() {
 	wal := w.wal
+	if len(w.spare) > 0 || w.pendingSegment != nil || w.active.usedBytes < int64(wal.cfg.SegmentSize)/prepareDivisor {
+		return
+	}
 	w.lastFileNumber++
-	file, created := w.lastFileNumber, make(chan segmentResult, 1)
+	file, created := w.lastFileNumber, make(chan *segment, 1)
 	w.pendingSegment = created
 	wal.done.Go(func() {
-		s, err := w.openSegment(file, true)
-		created <- segmentResult{s, err}
+		s, _ := w.openSegment(file, true) // After a failure, awaitNewSegment tries again and reports the error.
+		created <- s
 	})
 }
 
@@ -99,10 +94,8 @@ func (w *writer) rotate() error {
 		return err
 	}
 	w.recycleSegments(free)
-	if len(w.spare) == 0 && w.pendingSegment == nil {
-		w.createSegmentAsync()
-	}
-	return w.compactSparsestSegment()
+	w.compaction = w.planCompaction()
+	return nil
 }
 
 // endMark returns the bytes that follow the last frame of a sealed segment, which ends at the given position. Without
@@ -130,62 +123,6 @@ func (w *writer) recycleSegments(free []*segment) {
 	})
 }
 
-// compactSparsestSegment adds copies of the live entries of the sparsest segment to the next batch, if any segment
-// is sparse. That segment has no live entries once the batch is durable.
-func (w *writer) compactSparsestSegment() error {
-	wal := w.wal
-	from, copies := w.sparsestSegment()
-	for i := range copies {
-		c := &copies[i]
-		if err := readEntry(from, c.copiedFrom, c.entry); err != nil {
-			return wal.damageError(from.path, int64(c.copiedFrom.offset), "cannot read entry %d of shard %d: %v", c.index, c.log.shard, err)
-		}
-	}
-	wal.mu.Lock()
-	defer wal.mu.Unlock()
-	b := wal.nextBatch
-	for _, c := range copies {
-		if !c.log.currentBounds.contains(c.index) || c.log.entryLocations[c.index-c.log.currentBounds.first] != c.copiedFrom {
-			continue // The entry was deleted in the meantime.
-		}
-		c.offset = uint32(len(b.frame)) + entryPrefixLen
-		b.frame = appendEntry(b.frame, c.log.shard, c.entry)
-		c.entry = nil
-		b.entries = append(b.entries, c)
-	}
-	return nil
-}
-
-// sparsestSegment returns the sealed segment with the least live data, and a batchEntry for each of its live
-// entries. It returns nil if no segment is sparse.
-func (w *writer) sparsestSegment() (from *segment, copies []batchEntry) {
-	wal := w.wal
-	wal.mu.Lock()
-	defer wal.mu.Unlock()
-	for _, s := range w.sealed {
-		if s.liveBytes > 0 && (from == nil || s.liveBytes < from.liveBytes) {
-			from = s
-		}
-	}
-	if from == nil || from.liveBytes > int64(wal.cfg.SegmentSize)/sparseDivisor {
-		return nil, nil
-	}
-	for _, l := range wal.logs {
-		for i, p := range l.entryLocations {
-			if p.fileNumber == from.fileNumber {
-				copies = append(copies, batchEntry{
-					log:        l,
-					index:      l.currentBounds.first + uint64(i),
-					entry:      new(raft.Log),
-					copiedFrom: p,
-					size:       p.size,
-				})
-			}
-		}
-	}
-	return from, copies
-}
-
 // takeSpareSegment returns an unused segment. If there is none, it waits until one has been created.
 func (w *writer) takeSpareSegment() (*segment, error) {
 	wal := w.wal
@@ -194,18 +131,29 @@ func (w *writer) takeSpareSegment() (*segment, error) {
 		w.spare = w.spare[:n-1]
 		return s, nil
 	}
-	if w.pendingSegment == nil {
-		w.createSegmentAsync()
-	}
-	created := <-w.pendingSegment
-	w.pendingSegment = nil
-	if created.err != nil {
-		return nil, created.err
+	s, err := w.awaitNewSegment()
+	if err != nil {
+		return nil, err
 	}
 	wal.mu.Lock()
 	defer wal.mu.Unlock()
-	wal.segments[created.fileNumber] = created.segment
-	return created.segment, nil
+	wal.segments[s.fileNumber] = s
+	return s, nil
+}
+
+// awaitNewSegment returns the segment that prepareNextSegment has created, or else creates one. A failure in the
+// background does not count, because it may be hours old, and a disk that was full then may have room now.
+func (w *writer) awaitNewSegment() (*segment, error) {
+	if w.pendingSegment == nil {
+		w.lastFileNumber++
+		return w.openSegment(w.lastFileNumber, true)
+	}
+	created := <-w.pendingSegment
+	w.pendingSegment = nil
+	if created == nil {
+		return w.openSegment(w.lastFileNumber, true) // This replaces the remains of the failed attempt.
+	}
+	return created, nil
 }
 
 // buildFirstFrameAndFreeSegments returns the first frame for the segment next. It also removes the segments without

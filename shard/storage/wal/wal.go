@@ -64,13 +64,14 @@ type writer struct {
 	wake  chan struct{} // signals that the next batch is not empty
 	ended chan struct{} // closed when run has returned
 
-	position       uint64             // WAL position of the next frame
-	active         *segment           // the segment to which frames are appended
-	sealed         []*segment         // the other live segments, oldest first
-	spare          []*segment         // unused segments that can be reused
-	pendingSegment chan segmentResult // delivers the segment that is being created; nil if there is none
-	lastFileNumber uint32             // highest file number so far
-	lastSampleAt   time.Time          // when the watcher last learned about a frame
+	position       uint64        // WAL position of the next frame
+	active         *segment      // the segment to which frames are appended
+	sealed         []*segment    // the other live segments, oldest first
+	spare          []*segment    // unused segments that can be reused
+	pendingSegment chan *segment // delivers the segment that is being created, or nil after a failure; nil if there is none
+	compaction     compaction
+	lastFileNumber uint32    // highest file number so far
+	lastSampleAt   time.Time // when the watcher last learned about a frame
 }
 
 // segment is an open segment file.
@@ -289,7 +290,7 @@ func (w *writer) run() {
 		}
 	}
 	if w.pendingSegment != nil {
-		w.spare = append(w.spare, (<-w.pendingSegment).segment)
+		w.spare = append(w.spare, <-w.pendingSegment)
 		w.spare = slices.DeleteFunc(w.spare, func(s *segment) bool { return s == nil })
 	}
 }
@@ -344,7 +345,8 @@ func (w *writer) write(b *batch) error {
 	}
 	w.recordDurableBatch(b, at)
 	close(b.done)
-	return nil
+	w.prepareNextSegment()
+	return w.continueCompaction()
 }
 
 // writeFrame appends a frame to the active segment and fsyncs it.
