@@ -10,8 +10,8 @@ const (
 	// data, which takes 2 ms on a volume of 125 MB/s.
 	PieceBytes = 256 << 10
 
-	// A PieceWriter waits for the pieces of each span only until it has waited for maxWaitPerSpan. It hands over the rest
-	// of the span at once. If each wait takes 500 ms, a segment of the log would otherwise take longer than the log can wait.
+	// A PieceWriter waits for the pieces of each span only until it has waited for maxWaitPerSpan. It then waits once
+	// for the whole rest of the span. If each wait takes 500 ms, a file would otherwise grow by only 0.5 MB per second.
 	spanBytes      = 64 * PieceBytes
 	maxWaitPerSpan = 3 * time.Second
 )

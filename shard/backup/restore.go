@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/platform"
 	"stockade/raftfsm"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
@@ -137,7 +138,8 @@ func (s *Service) spoolToTempFile(backup io.Reader) (*os.File, error) {
 		return nil, err
 	}
 	_ = os.Remove(file.Name())
-	if _, err = io.Copy(file, backup); err == nil {
+	pieces := platform.NewPieceWriter(file, func() error { return platform.WriteBack(file) })
+	if _, err = io.Copy(pieces, backup); err == nil {
 		_, err = file.Seek(0, io.SeekStart)
 	}
 	if err != nil {

@@ -96,11 +96,11 @@ type stallingFiles struct {
 }
 
 // Create implements wal.Files.
-func (f stallingFiles) Create(path string, size int64) error {
+func (f stallingFiles) Create(path string, size int64, hasTime func() bool) error {
 	if resumed, isStalled := f.stalledDirs.Load(filepath.Dir(path)); isStalled {
 		<-resumed.(chan struct{})
 	}
-	return f.Files.Create(path, size)
+	return f.Files.Create(path, size, hasTime)
 }
 
 // dir returns the current data directory of the node.

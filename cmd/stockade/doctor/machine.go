@@ -90,7 +90,7 @@ func measureFsyncLatency(dir string) (took time.Duration, err error) {
 	}
 	defer func() { err = errors.Join(err, os.Remove(tmp.Name())) }()
 	var files wal.OS
-	if err := errors.Join(tmp.Close(), files.Create(tmp.Name(), fsyncSamples*fsyncSampleBytes)); err != nil {
+	if err := errors.Join(tmp.Close(), files.Create(tmp.Name(), fsyncSamples*fsyncSampleBytes, nil)); err != nil {
 		return 0, err
 	}
 	f, err := files.Open(tmp.Name())

@@ -208,6 +208,8 @@ func (p *parser) dispatchCall(name, thread string, args []string, result string)
 			p.add(&endSyncStep{sync})
 		}
 		return nil
+	case "sync_file_range": // It makes nothing durable.
+		return nil
 	}
 	if strings.Contains(strings.Join(args, ","), hexEscape(p.root)) {
 		return errors.New("unsupported system call")

@@ -17,7 +17,7 @@ const maxFileBytes = maxSegmentBytes + 2*maxBlockEntriesBytes
 // createFile creates an empty file, and the directory if it is missing. It never creates the replica's directory. That
 // directory is missing only if it was removed or moved away, and the operator may want to move it back.
 func (h *History) createFile(name string) error {
-	err := h.store.cfg.Files.Create(h.path(name), 0)
+	err := h.store.cfg.Files.Create(h.path(name), 0, nil)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -27,7 +27,7 @@ func (h *History) createFile(name string) error {
 	if err := atomicfile.MakeDir(h.cfg.Dir); err != nil {
 		return err
 	}
-	return h.store.cfg.Files.Create(h.path(name), 0)
+	return h.store.cfg.Files.Create(h.path(name), 0, nil)
 }
 
 // withFile opens a file for the duration of a call.

@@ -225,9 +225,9 @@ type watchedDisk struct {
 	readTime     time.Duration
 }
 
-func (d *watchedDisk) Create(path string, size int64) error {
+func (d *watchedDisk) Create(path string, size int64, hasTime func() bool) error {
 	d.beforeChange()
-	return d.Disk.Create(path, size)
+	return d.Disk.Create(path, size, hasTime)
 }
 
 func (d *watchedDisk) Remove(path string) error {

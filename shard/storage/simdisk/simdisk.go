@@ -204,7 +204,7 @@ func (d *Disk) isPoweredOff() bool {
 }
 
 // Create implements wal.Files.
-func (d *Disk) Create(path string, size int64) error {
+func (d *Disk) Create(path string, size int64, hasTime func() bool) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.poweredOff {
@@ -213,7 +213,7 @@ func (d *Disk) Create(path string, size int64) error {
 	if d.full {
 		return ErrFull
 	}
-	return d.real.Create(path, size)
+	return d.real.Create(path, size, hasTime)
 }
 
 // Remove implements wal.Files. The removal is durable immediately.

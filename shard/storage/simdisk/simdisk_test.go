@@ -27,7 +27,7 @@ type testDisk struct {
 func newTestDisk(t *testing.T, seed uint64) *testDisk {
 	t.Helper()
 	dir, disk := t.TempDir(), New(seed, func() time.Duration { return 0 })
-	if err := disk.Create(filepath.Join(dir, fileName), 4*sectorSize); err != nil {
+	if err := disk.Create(filepath.Join(dir, fileName), 4*sectorSize, nil); err != nil {
 		t.Fatal(err)
 	}
 	return openTestFile(t, dir, disk)
@@ -145,7 +145,7 @@ func TestFullDiskWritesPartially(t *testing.T) {
 	if n != sectorSize-100 || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("WriteAt returned %d, %v, want %d, ENOSPC", n, err, sectorSize-100)
 	}
-	if err := r.disk.Create(filepath.Join(r.dir, "other"), 10); !errors.Is(err, syscall.ENOSPC) {
+	if err := r.disk.Create(filepath.Join(r.dir, "other"), 10, nil); !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Create returned %v, want ENOSPC", err)
 	}
 	r.disk.SetFull(false)

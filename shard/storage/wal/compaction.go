@@ -6,10 +6,15 @@ import (
 	"stockade/internal/platform"
 )
 
-// sparseDivisor defines when a segment is sparse. If at most 1/sparseDivisor of a segment is live, its entries
-// are copied so that the segment can be reused. This limits both the wasted space (to four times the live data)
-// and the amount of copying.
-const sparseDivisor = 4
+const (
+	// sparseDivisor defines when a segment is sparse. If at most 1/sparseDivisor of a segment is live, its entries
+	// are copied so that the segment can be reused. This limits both the wasted space (to about four times the live data)
+	// and the amount of copying.
+	sparseDivisor = 4
+
+	// minPiecesPerSegment makes the pieces of a compaction shrink with the small segments of tests.
+	minPiecesPerSegment = 64
+)
 
 // compaction is the work that remains to empty a sparse segment. Each rotation replaces it, because only a rotation
 // can reuse the segment.
@@ -49,10 +54,10 @@ func (w *writer) planCompaction() compaction {
 	return compaction{from: from, copies: copies}
 }
 
-// takePiece removes and returns the next copies, which have about platform.PieceBytes in total.
-func (c *compaction) takePiece() []batchEntry {
+// takePiece removes and returns the next copies, which have about pieceBytes in total.
+func (c *compaction) takePiece(pieceBytes int) []batchEntry {
 	count := 0
-	for size := 0; count < len(c.copies) && size < platform.PieceBytes; count++ {
+	for size := 0; count < len(c.copies) && size < pieceBytes; count++ {
 		size += int(c.copies[count].size)
 	}
 	piece := c.copies[:count]
@@ -67,7 +72,8 @@ func (w *writer) continueCompaction() error {
 	if len(w.compaction.copies) == 0 {
 		return nil
 	}
-	from, piece := w.compaction.from, w.compaction.takePiece()
+	from := w.compaction.from
+	piece := w.compaction.takePiece(min(platform.PieceBytes, wal.cfg.SegmentSize/minPiecesPerSegment))
 	entries := make([]raft.Log, len(piece))
 	for i, c := range piece {
 		if err := readEntry(from, c.copiedFrom, &entries[i]); err != nil {

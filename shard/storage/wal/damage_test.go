@@ -142,10 +142,10 @@ type hangingFiles struct {
 	release chan struct{}
 }
 
-func (f *hangingFiles) Create(path string, size int64) error {
+func (f *hangingFiles) Create(path string, size int64, hasTime func() bool) error {
 	f.created++
 	if f.created == 1 {
-		return f.OS.Create(path, size)
+		return f.OS.Create(path, size, hasTime)
 	}
 	<-f.release
 	return errors.New("the disk is gone")

@@ -46,7 +46,8 @@
 // If the last frame was acknowledged and later corrupted, it cannot be distinguished from a torn write.
 //
 // A write that fails or times out stops the node and is never retried. After a failed fsync the kernel drops the
-// unwritten data, so the next fsync would succeed without having written it.
+// unwritten data, so the next fsync would succeed without having written it. Only the creation of a segment in the
+// background gets a second attempt, which writes a new file.
 //
 // All replicas share one log. With one log per replica (raft-wal, bolt), 16 replicas would need 16 fsyncs instead
 // of one.

@@ -17,8 +17,9 @@ type Files interface {
 	// List returns the names of the files in a directory.
 	List(dir string) ([]string, error)
 	// Create creates a file filled with zeros, and fsyncs the file and its directory. Later writes then change only
-	// the file's content, and no metadata.
-	Create(path string, size int64) error
+	// the file's content, and no metadata. While hasTime returns true, Create waits for the disk after each piece, so that
+	// it does not delay other fsyncs. If hasTime is nil, it hands the whole file to the disk at once.
+	Create(path string, size int64, hasTime func() bool) error
 	// Open opens a file for reading and writing.
 	Open(path string) (File, error)
 	// Remove removes a file.
@@ -62,12 +63,17 @@ func (OS) List(dir string) (names []string, err error) {
 var zeros = make([]byte, 32<<10)
 
 // Create implements Files.
-func (OS) Create(path string, size int64) error {
+func (OS) Create(path string, size int64, hasTime func() bool) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	pieces := platform.NewPieceWriter(f, func() error { return platform.WriteBack(f) })
+	pieces := platform.NewPieceWriter(f, func() error {
+		if hasTime == nil || !hasTime() {
+			return nil
+		}
+		return platform.WriteBack(f)
+	})
 	for ; size > 0 && err == nil; size -= int64(len(zeros)) {
 		_, err = pieces.Write(zeros[:min(size, int64(len(zeros)))])
 	}

@@ -20,7 +20,7 @@ import (
 func TestSegmentIsCreatedInPieces(t *testing.T) {
 	const pathEnv = "SEGMENT_OF_TEST"
 	if path := os.Getenv(pathEnv); path != "" {
-		check(t, wal.OS{}.Create(path, 4*platform.PieceBytes))
+		check(t, wal.OS{}.Create(path, 4*platform.PieceBytes, func() bool { return true }))
 		return
 	}
 	path := filepath.Join(t.TempDir(), "000001.log")

@@ -46,7 +46,7 @@ func (w *writer) findSegments() error {
 		if !ok {
 			continue
 		}
-		s, err := w.openSegment(file, false)
+		s, err := w.openSegment(file)
 		if err != nil {
 			return err
 		}

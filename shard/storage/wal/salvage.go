@@ -95,7 +95,7 @@ func (s *Salvaged) scan(dir string) error {
 		if !ok {
 			continue
 		}
-		file, err := w.openSegment(number, false)
+		file, err := w.openSegment(number)
 		if IsAccessError(err) {
 			return err
 		}

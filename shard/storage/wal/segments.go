@@ -13,13 +13,6 @@ import (
 const (
 	segmentSuffix = ".log"
 
-	// The next segment is created once 1/prepareDivisor of the active one is full. That is early enough for a sale at full
-	// speed, and a node that has written little needs only one segment.
-	prepareDivisor = 4
-
-	// maxSpareSegments is the number of unused segments that are kept for reuse. Further ones are deleted.
-	maxSpareSegments = 2
-
 	// endMarkLen is the space that a segment keeps for its end mark. A segment that grew would fail on a full disk.
 	endMarkLen = 16
 )
@@ -35,30 +28,9 @@ func parseSegmentName(name string) (file uint32, ok bool) {
 	return uint32(n), ok && err == nil
 }
 
-// prepareNextSegment starts to create a segment in the background if the next rotation will need one. The result arrives
-// on w.pendingSegment.
-func (w *writer) prepareNextSegment() {
-	wal := w.wal
-	if len(w.spare) > 0 || w.pendingSegment != nil || w.active.usedBytes < int64(wal.cfg.SegmentSize)/prepareDivisor {
-		return
-	}
-	w.lastFileNumber++
-	file, created := w.lastFileNumber, make(chan *segment, 1)
-	w.pendingSegment = created
-	wal.done.Go(func() {
-		s, _ := w.openSegment(file, true) // After a failure, awaitNewSegment tries again and reports the error.
-		created <- s
-	})
-}
-
-func (w *writer) openSegment(file uint32, create bool) (*segment, error) {
+func (w *writer) openSegment(file uint32) (*segment, error) {
 	wal := w.wal
 	path := segmentPath(wal.cfg.Dir, file)
-	if create {
-		if err := wal.cfg.Files.Create(path, int64(wal.cfg.SegmentSize)); err != nil {
-			return nil, fmt.Errorf("create %s: %w", path, err)
-		}
-	}
 	f, err := wal.cfg.Files.Open(path)
 	if err != nil {
 		return nil, err
@@ -102,58 +74,6 @@ func (w *writer) rotate() error {
 // them, a WAL that has lost its active segment would look like a complete older one. They are not a valid frame.
 func endMark(position uint64) []byte {
 	return binary.LittleEndian.AppendUint64([]byte("end mark"), position)
-}
-
-// recycleSegments keeps the freed segments as spares, up to maxSpareSegments, and deletes the rest. A snapshot can free
-// dozens of segments at once, so they are deleted in the background. A segment that survives a crash becomes a spare.
-func (w *writer) recycleSegments(free []*segment) {
-	wal := w.wal
-	kept := min(len(free), max(0, maxSpareSegments-len(w.spare)))
-	w.spare = append(w.spare, free[:kept]...)
-	if kept == len(free) {
-		return
-	}
-	wal.done.Go(func() {
-		for _, s := range free[kept:] {
-			wal.cfg.Watcher.Forget(s.path)
-			if err := errors.Join(s.Close(), wal.cfg.Files.Remove(s.path)); err != nil {
-				wal.fail(fmt.Errorf("cannot delete a segment of the write-ahead log: %w. %s", err, failedWriteAdvice))
-			}
-		}
-	})
-}
-
-// takeSpareSegment returns an unused segment. If there is none, it waits until one has been created.
-func (w *writer) takeSpareSegment() (*segment, error) {
-	wal := w.wal
-	if n := len(w.spare); n > 0 {
-		s := w.spare[n-1]
-		w.spare = w.spare[:n-1]
-		return s, nil
-	}
-	s, err := w.awaitNewSegment()
-	if err != nil {
-		return nil, err
-	}
-	wal.mu.Lock()
-	defer wal.mu.Unlock()
-	wal.segments[s.fileNumber] = s
-	return s, nil
-}
-
-// awaitNewSegment returns the segment that prepareNextSegment has created, or else creates one. A failure in the
-// background does not count, because it may be hours old, and a disk that was full then may have room now.
-func (w *writer) awaitNewSegment() (*segment, error) {
-	if w.pendingSegment == nil {
-		w.lastFileNumber++
-		return w.openSegment(w.lastFileNumber, true)
-	}
-	created := <-w.pendingSegment
-	w.pendingSegment = nil
-	if created == nil {
-		return w.openSegment(w.lastFileNumber, true) // This replaces the remains of the failed attempt.
-	}
-	return created, nil
 }
 
 // buildFirstFrameAndFreeSegments returns the first frame for the segment next. It also removes the segments without

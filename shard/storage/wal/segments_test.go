@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"stockade/internal/platform"
 	"stockade/internal/testutil/simtime"
 	"stockade/shard/storage/wal"
 )
@@ -31,10 +29,15 @@ func TestSegmentsKeepTheirSize(t *testing.T) {
 		check(t, w.Log(0).StoreLog(&raft.Log{Index: uint64(i + 1), Term: 1, Data: make([]byte, i%50)}))
 	}
 	check(t, w.Close())
+	expectFullSegments(t, cfg, 10)
+}
+
+func expectFullSegments(t *testing.T, cfg wal.Config, minCount int) {
+	t.Helper()
 	paths, err := filepath.Glob(filepath.Join(cfg.Dir, "*.log"))
 	check(t, err)
-	if len(paths) < 10 {
-		t.Fatalf("the log has %d segments, want at least 10", len(paths))
+	if len(paths) < minCount {
+		t.Fatalf("the log has %d segments, want at least %d", len(paths), minCount)
 	}
 	for _, path := range paths {
 		info, err := os.Stat(path)
@@ -48,17 +51,17 @@ func TestSegmentsKeepTheirSize(t *testing.T) {
 // hookedFiles is the real file system with hooks, which may be nil.
 type hookedFiles struct {
 	wal.OS
-	beforeCreate func() error
+	beforeCreate func(hasTime func() bool) error
 	beforeWrite  func(size int)
 }
 
-func (h *hookedFiles) Create(path string, size int64) error {
+func (h *hookedFiles) Create(path string, size int64, hasTime func() bool) error {
 	if h.beforeCreate != nil {
-		if err := h.beforeCreate(); err != nil {
+		if err := h.beforeCreate(hasTime); err != nil {
 			return err
 		}
 	}
-	return h.OS.Create(path, size)
+	return h.OS.Create(path, size, hasTime)
 }
 
 func (h *hookedFiles) Open(path string) (wal.File, error) {
@@ -92,27 +95,49 @@ func appendData(t *testing.T, log *wal.Log, size int) (ok bool) {
 	return ok
 }
 
+// TestAppendsDoNotWaitForNewSegments fills a segment in two seconds, as a sale at full speed does. Waiting for all pieces
+// of a new segment would take longer.
 func TestAppendsDoNotWaitForNewSegments(t *testing.T) {
+	const diskDelay, appendsPerSegment = 50 * time.Millisecond, 40
 	simtime.Test(t, func(t *testing.T) {
-		var created atomic.Int32
-		w, err := wal.Open(testConfig(t.TempDir(), &hookedFiles{beforeCreate: func() error {
+		var created, pieces atomic.Int32
+		w, err := wal.Open(testConfig(t.TempDir(), &hookedFiles{beforeCreate: func(hasTime func() bool) error {
+			for i := 0; i < 64 && hasTime != nil && hasTime(); i++ {
+				pieces.Add(1)
+				<-time.After(diskDelay)
+			}
 			created.Add(1)
-			<-time.After(10 * time.Second)
+			<-time.After(2 * diskDelay) // the fsyncs of the file and the directory
 			return nil
 		}}))
 		check(t, err)
 		defer func() { check(t, w.Close()) }()
-		for i := range 100 { // A segment lasts about 30 seconds.
+		for i := range 3 * appendsPerSegment {
 			began := time.Now()
-			if !appendData(t, w.Log(0), testSegment/32) || time.Since(began) > 0 {
+			if !appendData(t, w.Log(0), testSegment/appendsPerSegment) || time.Since(began) > 0 {
 				t.Fatalf("append %d took %v, and the log's failure is %v", i, time.Since(began), w.Failure())
 			}
-			<-time.After(time.Second)
+			<-time.After(diskDelay)
 		}
-		if created.Load() < 4 {
-			t.Errorf("the log created %d segments, want at least 4", created.Load())
+		if created.Load() < 4 || pieces.Load() < 30 {
+			t.Errorf("the log created %d segments and waited for %d pieces, want at least 4 and 30", created.Load(), pieces.Load())
 		}
 	})
+}
+
+func TestInterruptedSegmentIsNotUsed(t *testing.T) {
+	cfg := testConfig(t.TempDir(), wal.OS{})
+	w, err := wal.Open(cfg)
+	check(t, err)
+	check(t, w.Close())
+	check(t, os.WriteFile(filepath.Join(cfg.Dir, "000002.log"), make([]byte, 1000), 0o600))
+	w, err = wal.Open(cfg)
+	check(t, err)
+	for range 5 {
+		appendData(t, w.Log(0), testSegment/4)
+	}
+	check(t, w.Close())
+	expectFullSegments(t, cfg, 2)
 }
 
 func TestFullDiskStopsTheLogOnlyWhenItNeedsASegment(t *testing.T) {
@@ -121,7 +146,7 @@ func TestFullDiskStopsTheLogOnlyWhenItNeedsASegment(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				var full atomic.Bool
 				var failures atomic.Int32
-				w, err := wal.Open(testConfig(t.TempDir(), &hookedFiles{beforeCreate: func() error {
+				w, err := wal.Open(testConfig(t.TempDir(), &hookedFiles{beforeCreate: func(func() bool) error {
 					if !full.Load() {
 						return nil
 					}
@@ -151,33 +176,83 @@ func TestFullDiskStopsTheLogOnlyWhenItNeedsASegment(t *testing.T) {
 	}
 }
 
-func TestSparseSegmentIsCopiedInPieces(t *testing.T) {
-	const entryBytes, liveEntries = platform.PieceBytes / 8, 24
-	var writes []int
-	cfg := testConfig(t.TempDir(), &hookedFiles{beforeWrite: func(size int) { writes = append(writes, size) }})
-	cfg.SegmentSize = 16 * platform.PieceBytes
+// The tests of compaction use segments whose pieces have four entries. Log 0 stays idle with six pieces.
+const (
+	compactedSegment = 1 << 20
+	compactedPiece   = compactedSegment / 64
+	compactedEntry   = compactedPiece / 4
+	idleEntries      = 24
+)
+
+// openWithIdleLog returns a WAL that calls beforeWrite, and a function that replaces the only entry of log 1.
+func openWithIdleLog(t *testing.T, beforeWrite func(size int)) (w *wal.WAL, cfg wal.Config, churn func()) {
+	t.Helper()
+	cfg = testConfig(t.TempDir(), &hookedFiles{beforeWrite: beforeWrite})
+	cfg.SegmentSize = compactedSegment
 	w, err := wal.Open(cfg)
 	check(t, err)
-	for range liveEntries {
-		appendData(t, w.Log(0), entryBytes)
+	for range idleEntries {
+		appendData(t, w.Log(0), compactedEntry)
 	}
-	for i := range uint64(3 * cfg.SegmentSize / entryBytes) {
-		appendData(t, w.Log(1), entryBytes)
-		check(t, w.Log(1).DeleteRange(i, i))
+	return w, cfg, func() {
+		last, err := w.Log(1).LastIndex()
+		check(t, err)
+		appendData(t, w.Log(1), compactedEntry)
+		check(t, w.Log(1).DeleteRange(last, last))
 	}
-	check(t, w.Close())
-	if largest := slices.Max(writes); largest < platform.PieceBytes || largest > platform.PieceBytes+3*entryBytes {
-		t.Errorf("the largest write has %d bytes, want one piece of copies and at most one append", largest)
-	}
+}
 
-	w, err = wal.Open(cfg)
+func expectIdleLog(t *testing.T, cfg wal.Config) {
+	t.Helper()
+	cfg.Files = wal.OS{}
+	w, err := wal.Open(cfg)
 	check(t, err)
-	for i := range uint64(liveEntries) {
+	for i := range uint64(idleEntries) {
 		var entry raft.Log
 		check(t, w.Log(0).GetLog(i+1, &entry))
-		if len(entry.Data) != entryBytes {
-			t.Errorf("entry %d has %d bytes, want %d", i+1, len(entry.Data), entryBytes)
+		if len(entry.Data) != compactedEntry {
+			t.Errorf("entry %d has %d bytes, want %d", i+1, len(entry.Data), compactedEntry)
 		}
 	}
 	check(t, w.Close())
+}
+
+func TestSparseSegmentIsCopiedInPieces(t *testing.T) {
+	var pieces, largest int
+	w, cfg, churn := openWithIdleLog(t, func(size int) {
+		largest = max(largest, size)
+		if size >= compactedPiece {
+			pieces++
+		}
+	})
+	for range compactedSegment / compactedEntry * 3 / 2 {
+		churn()
+	}
+	check(t, w.Close())
+	if want := idleEntries / 4; pieces != want || largest > compactedPiece+2*compactedEntry {
+		t.Errorf("%d writes have copies, and the largest has %d bytes, want %d with one piece and at most one append", pieces, largest, want)
+	}
+	expectIdleLog(t, cfg)
+}
+
+func TestCloseDoesNotFinishCompaction(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		var pieces atomic.Int32
+		w, cfg, churn := openWithIdleLog(t, func(size int) {
+			if size >= compactedPiece {
+				pieces.Add(1)
+				<-time.After(time.Second)
+			}
+		})
+		for pieces.Load() == 0 {
+			churn()
+			synctest.Wait()
+		}
+		started := pieces.Load()
+		check(t, w.Close())
+		if pieces.Load() != started || started == idleEntries/4 {
+			t.Errorf("the log copied %d pieces before Close and %d in total, want it to stop early", started, pieces.Load())
+		}
+		expectIdleLog(t, cfg)
+	})
 }

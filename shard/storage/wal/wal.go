@@ -52,6 +52,8 @@ type WAL struct {
 	done         sync.WaitGroup
 	writer       *writer
 
+	needsSegmentSoon atomic.Bool // See writer.prepareNextSegment.
+
 	// mu guards the logs and the following fields. It is never held during a read, a write or an fsync.
 	mu        sync.Mutex
 	nextBatch *batch
@@ -180,7 +182,10 @@ func (wal *WAL) loadForWriting() error {
 	if err := wal.watchFiles(); err != nil {
 		return err
 	}
-	return wal.writer.rewriteLastFrame(last)
+	if err := wal.writer.rewriteLastFrame(last); err != nil {
+		return err
+	}
+	return wal.writer.removeShortSpares()
 }
 
 func newWAL(cfg Config) *WAL {
@@ -212,7 +217,7 @@ func createEmptyWAL(cfg Config) error {
 	}
 	first := segmentRange{fileNumber: 1}
 	path := segmentPath(tmpCfg.Dir, first.fileNumber)
-	if err := cfg.Files.Create(path, int64(cfg.SegmentSize)); err != nil {
+	if err := cfg.Files.Create(path, int64(cfg.SegmentSize), nil); err != nil {
 		return err
 	}
 	f, err := cfg.Files.Open(path)
@@ -345,6 +350,9 @@ func (w *writer) write(b *batch) error {
 	}
 	w.recordDurableBatch(b, at)
 	close(b.done)
+	if wal.isClosing.Load() {
+		return nil
+	}
 	w.prepareNextSegment()
 	return w.continueCompaction()
 }
