@@ -21,20 +21,40 @@ import (
 // holds many large reservations. The other outcomes are encoded at the end, because they arrive on goroutines that
 // all requests share.
 type batchResponse struct {
+	*batchBuffers // It is nil after the batch has its response.
+
 	call          *call
 	successStatus int
 	originOf      func(index int) problems.Origin
 	reserveItems  []api.ReserveBatchItem // It is nil for a batch of actions.
 	actions       []api.Action           // It is nil for other batches.
-	entries       []batchEntry
-	indexes       []int         // The index in entries of each item that was submitted to the router.
-	finished      chan struct{} // If it is not nil, it is closed when all items have ended.
+	indexes       []int                  // The index in entries of each item that was submitted to the router.
+	finished      chan struct{}          // If it is not nil, it is closed when all items have ended.
 
 	mu          sync.Mutex // It guards the following fields while outcomes arrive.
 	largeBytes  int        // The total size of the encoded large outcomes.
 	succeeded   int
 	replayed    int // The items among succeeded that an earlier request had applied.
 	internalErr error
+}
+
+// batchBuffers is the memory of a batch response, which has about 900 bytes per item. It has its own pool, because only
+// a few of the pooled calls serve a batch at any time.
+type batchBuffers struct {
+	entries []batchEntry // In the pool, all entries up to the capacity are zero.
+	body    []byte
+}
+
+var batchBufferPool = sync.Pool{New: func() any { return new(batchBuffers) }}
+
+// maxPooledBatchBodyBytes fits the largest batch of typical results.
+const maxPooledBatchBodyBytes = 512 << 10
+
+// newBatchBuffers returns buffers with the given number of empty entries.
+func newBatchBuffers(size int) *batchBuffers {
+	b := batchBufferPool.Get().(*batchBuffers)
+	b.entries = slices.Grow(b.entries[:0], size)[:size]
+	return b
 }
 
 // batchEntry holds the outcome of one item, or its encoded result if the outcome is large.
@@ -46,7 +66,7 @@ type batchEntry struct {
 // newBatchResponse returns the response to a batch of the given size, in which the items with the given indexes are
 // valid.
 func (c *call) newBatchResponse(size int, indexes []int, successStatus int) *batchResponse {
-	r := &batchResponse{call: c, successStatus: successStatus, entries: make([]batchEntry, size), indexes: indexes}
+	r := &batchResponse{batchBuffers: newBatchBuffers(size), call: c, successStatus: successStatus, indexes: indexes}
 	for i, err := range c.decoder.BatchItemErrors {
 		r.entries[i].outcome.Err = err
 	}
@@ -60,6 +80,7 @@ func (r *batchResponse) Finish(err error) {
 	}
 	r.call.scheduleResponder(func() error {
 		if err != nil {
+			r.releaseBuffers()
 			return err
 		}
 		return r.write()
@@ -96,16 +117,26 @@ func canBeTruncated(outcome *router.BatchOutcome) bool {
 // write sends the response. All items must have their outcomes.
 func (r *batchResponse) write() error {
 	c := r.call
-	c.out = append(c.out[:0], `{"results":[`...)
-	c.out = r.appendResults(c.out)
-	c.out = append(c.out, `]}`...)
+	r.body = append(r.body[:0], `{"results":[`...)
+	r.body = r.appendResults(r.body)
+	r.body = append(r.body, "]}\n"...)
 	c.Metrics.countBatchItems(c.route.op, codeOK, r.succeeded)
 	if r.internalErr != nil { // Log only one error, because a batch can have a thousand items.
 		c.logInternalItemError(r.internalErr)
 	}
 	c.record.isReplay = r.replayed > 0 && r.replayed == r.succeeded
-	c.write(http.StatusOK, jsonType)
+	c.writeBody(http.StatusOK, jsonType, r.body)
+	r.releaseBuffers()
 	return nil
+}
+
+// releaseBuffers lets another batch use the buffers. All items must have ended, because they write to the entries.
+func (r *batchResponse) releaseBuffers() {
+	if cap(r.body) <= maxPooledBatchBodyBytes {
+		clear(r.entries)
+		batchBufferPool.Put(r.batchBuffers)
+	}
+	r.batchBuffers = nil
 }
 
 func (c *call) logInternalItemError(err error) {

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"stockade/allocator"
@@ -56,6 +57,55 @@ func TestRepeatedRejectionsInBatch(t *testing.T) {
 			t.Errorf("item %d has the problem %+v, want %+v", i, got.Results[i].Problem, want)
 		}
 	}
+}
+
+// TestBatchHasExactBytesOfSingleResponses sends concurrent batches of different sizes and orders, which reuse each
+// other's buffers. Each response must consist of the responses to single requests, and of nothing from another batch.
+func TestBatchHasExactBytesOfSingleResponses(t *testing.T) {
+	h := newHarness(t)
+	var lines []string
+	for i := range maxTruncatedLines + 1 { // The result of such a cart is encoded when it arrives.
+		sku := fmt.Sprintf("part-%d", i)
+		h.createSKU(sku, 10)
+		lines = append(lines, `{"sku":"`+sku+`","quantity":1}`)
+	}
+	var items, results []string
+	for i, fields := range []string{
+		`"sku":"part-0","quantity":1`,
+		`"lines":[` + strings.Join(lines, ",") + `]`,
+		`"sku":"part-1","quantity":11`,
+		`"sku":"missing","quantity":1`,
+	} {
+		key := fmt.Sprintf("key-%d", i)
+		h.do("POST", "/v1/reservations", "{"+fields+"}", "Idempotency-Key: "+key) // All later requests are replays.
+		single := h.do("POST", "/v1/reservations", "{"+fields+"}", "Idempotency-Key: "+key)
+		field := `"problem"`
+		if single.StatusCode == http.StatusCreated {
+			field = `"replayed":true,"reservation"`
+		}
+		items = append(items, fmt.Sprintf(`{"idempotency_key":%q,%s}`, key, fields))
+		results = append(results, fmt.Sprintf(`{"status":%d,%s:%s}`, single.StatusCode, field, strings.TrimSpace(string(single.body))))
+	}
+
+	var clients sync.WaitGroup
+	for firstItem := range items {
+		clients.Go(func() {
+			for round, size := range []int{40, 1, 7, 40, 2} {
+				var sent, expected []string
+				for i := range size {
+					index := (firstItem + round + i) % len(items)
+					sent = append(sent, items[index])
+					expected = append(expected, results[index])
+				}
+				got := h.do("POST", "/v1/reservations/batch", `{"reservations":[`+strings.Join(sent, ",")+`]}`)
+				if want := `{"results":[` + strings.Join(expected, ",") + "]}\n"; string(got.body) != want {
+					t.Errorf("a batch of %d items returned\n%s\nwant\n%s", size, got.body, want)
+					return
+				}
+			}
+		})
+	}
+	clients.Wait()
 }
 
 func TestRepeatedRejectionIsEncodedOnce(t *testing.T) {

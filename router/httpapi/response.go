@@ -116,24 +116,29 @@ const maxAutoContentLength = 2000
 
 // write sends r.out as the whole response. It ends the body with a newline, for readability in a terminal.
 func (r *response) write(status int, contentType string) {
-	r.announceOutcome(status)
-	r.status = status
 	if !bytes.HasSuffix(r.out, newline) {
 		r.out = append(r.out, newline...)
 	}
+	r.writeBody(status, contentType, r.out)
+}
+
+// writeBody sends body as the whole response. The caller can reuse body afterward.
+func (r *response) writeBody(status int, contentType string, body []byte) {
+	r.announceOutcome(status)
+	r.status = status
 	r.setCommonHeaders()
 	r.setHeader(headerContentType, contentType)
 	if r.loopResponse != nil {
 		r.loopResponse.Status = status
-		r.loopResponse.Body = append(r.loopResponse.Body, r.out...)
+		r.loopResponse.Body = append(r.loopResponse.Body, body...)
 		return
 	}
-	if len(r.out) > maxAutoContentLength || r.isHeadRequest || r.closesConnection {
-		r.setHeader("Content-Length", strconv.Itoa(len(r.out)))
+	if len(body) > maxAutoContentLength || r.isHeadRequest || r.closesConnection {
+		r.setHeader("Content-Length", strconv.Itoa(len(body)))
 	}
 	r.w.WriteHeader(status)
 	if !r.isHeadRequest {
-		r.w.Write(r.out)
+		r.w.Write(body)
 	}
 }
 
