@@ -45,6 +45,29 @@ func (r *reservationOps) ActBatchAsync(ctx context.Context, actions []api.Action
 	})
 }
 
+// batch is the state that the items of an admitted batch share.
+type batch struct {
+	router     *core
+	receiver   BatchReceiver
+	permits    permits // The permits are released when the last item ends.
+	unfinished atomic.Int64
+	searches   batchSearches
+}
+
+// finishItem passes the outcome of an item to the receiver.
+func (b *batch) finishItem(index int, outcome BatchOutcome) {
+	b.receiver.Receive(index, outcome)
+	b.countDown()
+}
+
+// countDown decrements unfinished, and ends the batch at zero.
+func (b *batch) countDown() {
+	if b.unfinished.Add(-1) == 0 {
+		b.router.releasePermits(b.permits)
+		b.receiver.Finish(nil)
+	}
+}
+
 // submitBatch admits a batch and sends its proposals. The batch has one item for each in-flight or waiting permit in
 // needed.
 func (r *reservationOps) submitBatch(
@@ -55,32 +78,21 @@ func (r *reservationOps) submitBatch(
 		return PendingRequest{}
 	}
 	count := needed.requests()
-	var unfinished atomic.Int64
-	unfinished.Store(int64(count) + 1) // The loop below also counts, so that the batch cannot finish while it runs.
-	finishOne := func() {
-		if unfinished.Add(-1) == 0 {
-			r.releasePermits(needed)
-			receiver.Finish(nil)
-		}
-	}
-	var searches batchSearches
+	b := &batch{router: r.core, receiver: receiver, permits: needed}
+	b.unfinished.Store(int64(count) + 1) // The loop below also counts, so that the batch cannot finish while it runs.
 	var last *proposal
 	for i := range count {
 		p, err := item(i)
 		if err != nil {
-			receiver.Receive(i, BatchOutcome{Err: err})
-			finishOne()
+			b.finishItem(i, BatchOutcome{Err: err})
 			continue
 		}
-		p.batchSearches = &searches
-		p.prepare(ctx, r.core, func(res allocator.Result, err error) {
-			receiver.Receive(i, BatchOutcome{res, err})
-			finishOne()
-		})
+		p.batch, p.indexInBatch = b, int32(i)
+		p.prepare(ctx, r.core)
 		p.previousInBatch = last
 		last = p
 		p.send()
 	}
-	finishOne()
+	b.countDown()
 	return PendingRequest{last}
 }

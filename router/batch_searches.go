@@ -59,7 +59,7 @@ func (b *batchSearches) release(n int) {
 }
 
 // needsSearchTurn reports whether the request is an item of a batch that does not have its turn.
-func (p *proposal) needsSearchTurn() bool { return p.batchSearches != nil && p.searchSlots.Load() == 0 }
+func (p *proposal) needsSearchTurn() bool { return p.batch != nil && p.searchSlots.Load() == 0 }
 
 // mustDiscardUntilTurn reports whether a rejection is too large to keep without a turn. The rejection of a change or an
 // exchange lists the whole reservation, however short the item is.
@@ -88,7 +88,7 @@ func (p *proposal) beginSearchTurn(heldLines int) bool {
 		candidates += len(p.search.lines[i].Candidates)
 	}
 	slots := min(candidates, maxSearchedCandidates)
-	if !p.batchSearches.acquire(slots, time.Now().Add(time.Until(p.Deadline)/2)) {
+	if !p.batch.searches.acquire(slots, time.Now().Add(time.Until(p.Deadline)/2)) {
 		p.fail(p.router.rejectAtLimit(overload.BatchSearches, 1))
 		return false
 	}
@@ -104,6 +104,6 @@ func (p *proposal) beginSearchTurn(heldLines int) bool {
 // endSearchTurn frees the slots of a request that has ended or starts to wait for units. It may be called repeatedly.
 func (p *proposal) endSearchTurn() {
 	if slots := p.searchSlots.Swap(0); slots > 0 {
-		p.batchSearches.release(int(slots))
+		p.batch.searches.release(int(slots))
 	}
 }
