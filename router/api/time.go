@@ -49,24 +49,21 @@ func (t Time) AppendText(b []byte) ([]byte, error) {
 	year, month, day := at.Date()
 	// Every reservation response has two timestamps, and AppendFormat is several times slower than this code.
 	hour, minute, second := at.Clock()
-	b = append(appendDigits(b, year, 1000), '-')
-	b = append(appendDigits(b, int(month), 10), '-')
-	b = append(appendDigits(b, day, 10), 'T')
-	b = append(appendDigits(b, hour, 10), ':')
-	b = append(appendDigits(b, minute, 10), ':')
-	b = append(appendDigits(b, second, 10), '.')
-	b = appendDigits(b, at.Nanosecond()/int(time.Millisecond), 100)
-	return append(b, 'Z'), nil
+	millisecond := at.Nanosecond() / int(time.Millisecond)
+	b = appendTwoDigits(b, year/100)
+	b = append(appendTwoDigits(b, year%100), '-')
+	b = append(appendTwoDigits(b, int(month)), '-')
+	b = append(appendTwoDigits(b, day), 'T')
+	b = append(appendTwoDigits(b, hour), ':')
+	b = append(appendTwoDigits(b, minute), ':')
+	b = append(appendTwoDigits(b, second), '.')
+	b = append(b, byte('0'+millisecond/100))
+	return append(appendTwoDigits(b, millisecond%100), 'Z'), nil
 }
 
-// appendDigits appends n with leading zeros. highestPlace is the place value of the first digit, such as 100 for
-// three digits. n must fit in that many digits.
-func appendDigits(b []byte, n, highestPlace int) []byte {
-	for ; highestPlace > 0; highestPlace /= 10 {
-		b = append(b, byte('0'+n/highestPlace%10))
-	}
-	return b
-}
+// appendTwoDigits appends n, which must be below 100, with a leading zero. A loop for any number of digits would divide
+// by a variable, which is much slower.
+func appendTwoDigits(b []byte, n int) []byte { return append(b, byte('0'+n/10), byte('0'+n%10)) }
 
 // MarshalText returns t formatted with [TimeLayout]. It never returns an error.
 func (t Time) MarshalText() ([]byte, error) {
