@@ -1,6 +1,7 @@
 package deadlines
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"testing"
@@ -23,13 +24,14 @@ func TestEachEntryExpiresOnce(t *testing.T) {
 			out <- p.TakeOverdue(time.Now())
 		})
 		mu.Lock()
-		for i, ms := range []int{50, 10, 2000, 11, 30} {
-			p.Add(uint64(i), start.Add(time.Duration(ms)*time.Millisecond), ms)
+		var lastID uint64
+		for _, ms := range []int{50, 10, 2000, 11, 30} {
+			lastID = p.Add(start.Add(time.Duration(ms)*time.Millisecond), ms)
 		}
-		if v, ok := p.Take(4); !ok || v != 30 {
+		if v, ok := p.Take(lastID); !ok || v != 30 {
 			t.Errorf("Take returned %v, %v, want 30, true", v, ok)
 		}
-		if _, ok := p.Take(4); ok {
+		if _, ok := p.Take(lastID); ok {
 			t.Error("an entry was taken twice")
 		}
 		mu.Unlock()
@@ -51,11 +53,34 @@ func TestEachEntryExpiresOnce(t *testing.T) {
 	})
 }
 
+// TestStaleAndUnknownIDsTakeNothing checks that a late or corrupt response cannot end the call that has reused a slot.
+func TestStaleAndUnknownIDsTakeNothing(t *testing.T) {
+	s := New[int](func() {})
+	defer s.TakeAll()
+	deadline := time.Now().Add(time.Hour)
+	invalidIDs := []uint64{0, 2, slotReuseIncrement, math.MaxUint64}
+	for value := range 3 {
+		id := s.Add(deadline, value)
+		for _, invalid := range invalidIDs {
+			if v, ok := s.Take(invalid); ok {
+				t.Fatalf("Take(%#x) returned the entry %d, whose ID is %#x", invalid, v, id)
+			}
+		}
+		if v, ok := s.Take(id); !ok || v != value {
+			t.Fatalf("Take returned %v, %v, want %d, true", v, ok, value)
+		}
+		invalidIDs = append(invalidIDs, id)
+	}
+	if s.Len() != 0 || len(s.slots) != 1 {
+		t.Errorf("the set has %d entries in %d slots, want 0 in 1", s.Len(), len(s.slots))
+	}
+}
+
 func TestClearStopsTheTimer(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		fired := false
 		p := New[int](func() { fired = true })
-		p.Add(1, time.Now().Add(time.Second), 7)
+		p.Add(time.Now().Add(time.Second), 7)
 		if got := p.TakeAll(); !slices.Equal(got, []int{7}) {
 			t.Errorf("Clear returned %v, want [7]", got)
 		}

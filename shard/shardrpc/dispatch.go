@@ -63,7 +63,6 @@ type Dispatcher struct {
 
 	mu       sync.Mutex
 	inFlight *deadlines.Set[*pendingProposal]
-	nextID   uint64
 	closed   bool
 }
 
@@ -140,9 +139,7 @@ func (d *Dispatcher) admit(f *pendingProposal, now time.Time) Reason {
 		d.metrics.overloadRejections.Count(overload.CommandsInFlight, 1)
 		return ReasonOverloaded
 	}
-	d.nextID++
-	f.id = d.nextID
-	d.inFlight.Add(f.id, f.deadline, f)
+	f.id = d.inFlight.Add(f.deadline, f)
 	return ReasonNone
 }
 

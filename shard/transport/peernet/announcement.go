@@ -5,7 +5,7 @@ package peernet
 // body has one byte per kind. Older releases ignore it, because no call has its ID.
 
 const (
-	// announcementCallID is the call ID of an announcement. The IDs of calls start at 1.
+	// announcementCallID is the call ID of an announcement. No call has that ID.
 	announcementCallID = 0
 	// firstAnnouncedKind is the oldest kind that is announced. The format version implies the kinds before it.
 	firstAnnouncedKind = KindShortRead

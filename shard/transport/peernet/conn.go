@@ -43,7 +43,6 @@ type Conn struct {
 	mu            sync.Mutex // guards the following fields
 	queue         writeQueue
 	outgoingCalls *deadlines.Set[pendingCall]
-	lastCallID    uint64
 	liveness      liveness
 	closed        closeInfo
 }
@@ -125,9 +124,7 @@ func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration
 		handler.HandleResponse(nil, fmt.Errorf("%w: %w", ErrUnsent, err))
 		return 0
 	}
-	c.lastCallID++
-	h.CallID = c.lastCallID
-	c.outgoingCalls.Add(h.CallID, deadline, pendingCall{handler, h.Kind, c.queue.nextWriteSeq})
+	h.CallID = c.outgoingCalls.Add(deadline, pendingCall{handler, h.Kind, c.queue.nextWriteSeq})
 	if m.Size() > maxFrameBodyLen {
 		c.mu.Unlock()
 		c.enqueue(h, m)
