@@ -272,6 +272,33 @@ test('at most 512 reservations are in flight', async (context) => {
   assert.deepEqual(sizes, [1, 256, 255])
 })
 
+test('callers in a closed loop fill their batches', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid')
+  const first = client.cancel('r-1') // The first response enables batching.
+  await settle()
+  await runtime.respond(runtime.requests.splice(0), reservation)
+  await first
+
+  const callers = 200
+  const checkouts = 3
+  const loops = Array.from({ length: callers }, async () => {
+    for (let count = 0; count < checkouts; count++) {
+      const { id } = await client.reserve({ sku: 'demo', quantity: 1 })
+      await client.confirm(id)
+    }
+  })
+  await settle()
+  for (let step = 0; step < 2 * checkouts; step++) {
+    const requests = runtime.requests.splice(0)
+    const bodies = requests.map(({ init }) => JSON.parse(`${init.body}`))
+    const sizes = bodies.map(({ reservations, actions }) => (reservations ?? actions)?.length ?? 1)
+    assert.deepEqual(sizes, [callers], `step ${step} has requests of ${sizes.join(' and ')} calls, want one batch of all callers`)
+    await runtime.respond(requests, { results: Array(callers).fill({ status: 200, reservation }) })
+  }
+  await Promise.all(loops)
+})
+
 test('a crowd for tokens and the waitlist delays neither a read nor a confirmation', async (context) => {
   const runtime = new Runtime(context)
   const client = new Stockade('stockade.invalid')

@@ -59,6 +59,8 @@ const recoveryCheckPath = '/v1/skus/stockade-probe/availability?consistency=stro
 
 /**
  * @typedef {object} Call The retry state of one call. Times are in milliseconds.
+ * @property {Operation} operation
+ * @property {ComposedRequest | undefined} [request] A call with an item has none until it needs a request of its own.
  * @property {number} start
  * @property {number} [serial] It orders the calls of a client, many of which can start in one millisecond.
  * @property {number} end The deadline of the call.
@@ -164,50 +166,30 @@ class Client {
   /**
    * Makes a call, and returns the body of its response.
    *
+   * Thousands of calls can wait in a queue, and the garbage collector copies all that they hold. A queued call therefore
+   * has no closures, and this is its only suspended function.
+   *
    * @type {<T>(operation: Operation, given: unknown[]) => Promise<T>}
    */
   async send(operation, given) {
-    const { method, path, query, requestClass, fields } = operation
-    const request = requestOf(operation, given)
-    const item = this.#batcher && encodeItem(method, path, request)
-    /** @type {ComposedRequest | undefined} */
-    let composed = item ? undefined : compose(method, path, request, query)
-    const call = this.#startCall(requestClass, composed?.wait ?? 0, Object(request).signal)
-    call.item = item
-    if (method === 'GET') call.sharedURL = composed?.url // A GET request has only the client's own headers.
-    if (composed && call.wait > 0 && this.#lanes.waiting.isFull() && canDeferWait(composed)) {
-      call.deferredWaitEnd = call.start + call.wait
-      this.#setWait(call, composed, 0)
-    }
-    const ownRequest = () => {
-      composed ??= distributeFields(method, path, decodeItem(/** @type {QueuedItem} */ (item)))
-      return composed
-    }
-    /** @type {SendAttempt} */
-    const sendAlone = (state) => {
-      if (call.wait > 0 && call.deferredWaitEnd) this.#setWait(call, ownRequest(), Math.max(1, remainingWait(call)))
-      return this.#attempt(state, method, ownRequest(), fields)
-    }
-    const leaveBatches = () => {
-      call.item = undefined
-      if (method === 'GET') call.sharedURL = ownRequest().url
-    }
+    const call = this.#startSingleCall(operation, given)
     let unknown = false
     /** @type {Answer | undefined} */
     let failed
     for (;;) {
       call.mayHaveTakenEffect = unknown
-      if (call.item && this.#batcher?.isBlocked(call.item)) leaveBatches()
-      const answer = await this.#attemptInTurn(call, sendAlone)
+      if (call.item && this.#batcher?.isBlocked(call.item)) leaveBatches(call)
+      const turn = await this.#awaitTurn(call, this.#sendAlone)
+      const answer = isAnswer(turn) ? turn : await turn.send(this.#sendAlone)
       if ('body' in answer) return /** @type {never} */ (answer.body)
-      if (answer.resendWithoutWait && composed) {
+      if (answer.resendWithoutWait) {
         call.deferredWaitEnd = undefined
-        this.#setWait(call, composed, 0)
+        this.#setWait(call, 0)
         continue
       }
       if (answer.resendAlone) {
         if (answer.mayHaveTakenEffect) unknown = true
-        if (call.item) leaveBatches()
+        if (call.item) leaveBatches(call)
         else call.sharedURL = undefined
         if (!isOverdue(call, Date.now())) continue
         failed ??= expiredAnswer(call, 'before it could be resent in a request of its own')
@@ -218,24 +200,48 @@ class Client {
         break
       }
       failed = answer
-      unknown = !call.isRead && leavesUnknown(method, answer, unknown)
-      if (composed && call.wait === 0 && remainingWait(call) > 0 && problemOf(answer)?.code === 'insufficient-stock') {
+      unknown = !call.isRead && leavesUnknown(operation.method, answer, unknown)
+      if (call.wait === 0 && remainingWait(call) > 0 && problemOf(answer)?.code === 'insufficient-stock') {
         failed = undefined
-        this.#setWait(call, composed, remainingWait(call))
+        this.#setWait(call, remainingWait(call))
         continue
       }
       if (this.#isFinal(call, answer) || !(await this.#prepareRetry(call, answer))) break
     }
     // Most calls of a drop end here, and a throw statement costs more CPU time than a rejected promise.
-    return Promise.reject(failure(failed, { unknown, key: item?.key ?? composed?.headers['Idempotency-Key'] }))
+    return Promise.reject(failure(failed, { unknown, key: call.item?.key ?? call.request?.headers['Idempotency-Key'] }))
+  }
+
+  /** @type {(operation: Operation, given: unknown[]) => Call} */
+  #startSingleCall(operation, given) {
+    const { method, path, query } = operation
+    const fields = requestOf(operation, given)
+    const item = this.#batcher && encodeItem(method, path, fields)
+    const request = item ? undefined : compose(method, path, fields, query)
+    const call = this.#startCall(operation, request?.wait ?? 0, Object(fields).signal)
+    call.item = item
+    call.request = request
+    if (method === 'GET') call.sharedURL = request?.url // A GET request has only the client's own headers.
+    if (request && call.wait > 0 && this.#lanes.waiting.isFull() && canDeferWait(request)) {
+      call.deferredWaitEnd = call.start + call.wait
+      this.#setWait(call, 0)
+    }
+    return call
+  }
+
+  /** @type {SendAttempt} */
+  #sendAlone = (call) => {
+    if (call.wait > 0 && call.deferredWaitEnd) this.#setWait(call, Math.max(1, remainingWait(call)))
+    return this.#attempt(call, call.operation.method, ownRequest(call), call.operation.fields)
   }
 
   /**
    * Changes the wait_ms of a call and its request, or removes it for 0. The idempotency key stays valid.
    *
-   * @type {(call: Call, request: ComposedRequest, wait: number) => void}
+   * @type {(call: Call, wait: number) => void}
    */
-  #setWait(call, request, wait) {
+  #setWait(call, wait) {
+    const request = ownRequest(call)
     const fields = { ...JSON.parse(request.body ?? ''), wait_ms: wait || undefined }
     request.body = JSON.stringify(fields)
     request.wait = wait
@@ -253,11 +259,11 @@ class Client {
    * @returns {Promise<api.BatchOutcome<Value>[]>}
    */
   async sendBatch(operation, { itemsField, resultField }, given) {
-    const { path, requestClass, fields } = operation
+    const { path, fields } = operation
     const options = requestOf(operation, given) // It is a copy, so retries send the same items even if the caller changes them.
     const items = itemsOf(options, itemsField)
     const wait = items.reduce((longest, item) => Math.max(longest, Number(item.wait_ms) || 0), 0)
-    const call = this.#startCall(requestClass, wait, Object(options).signal)
+    const call = this.#startCall(operation, wait, Object(options).signal)
     /** @type {api.BatchOutcome<Value>[]} */
     const outcomes = []
     let pending = items.map((item, index) => ({ item, index }))
@@ -266,7 +272,9 @@ class Client {
       pending = []
       call.mayHaveTakenEffect = sent.some(({ index }) => outcomes[index]?.error?.unknown)
       const request = distributeFields('POST', path, { [itemsField]: sent.map(({ item }) => item) })
-      const answer = await this.#attemptInTurn(call, () => this.#attempt(call, 'POST', request, ['results']))
+      const sendItems = () => this.#attempt(call, 'POST', request, ['results'])
+      const turn = await this.#awaitTurn(call, sendItems)
+      const answer = isAnswer(turn) ? turn : await turn.send(sendItems)
       if (answer.resendWithoutWait) {
         for (const { item } of sent) delete item.wait_ms
         call.wait = 0
@@ -298,25 +306,39 @@ class Client {
     return outcomes
   }
 
-  /** @type {(requestClass: Operation['requestClass'], wait: number, signal: AbortSignal | undefined) => Call} */
-  #startCall(requestClass, wait, signal) {
+  /** @type {(operation: Operation, wait: number, signal: AbortSignal | undefined) => Call} */
+  #startCall(operation, wait, signal) {
     const start = Date.now()
-    const isRead = requestClass === 'read'
-    const isSheddable = isRead || requestClass === 'demand'
-    const serial = this.#startedCalls++
-    return { start, serial, end: start + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#nodes.current, isRead, isSheddable, signal }
+    const isRead = operation.requestClass === 'read'
+    return {
+      operation,
+      start,
+      serial: this.#startedCalls++,
+      end: start + this.#timeout + wait,
+      wait,
+      grace: 0,
+      retries: 0,
+      node: this.#nodes.current,
+      isRead,
+      isSheddable: isRead || operation.requestClass === 'demand',
+      signal,
+      // Nearly all calls set these fields, and adding them later would allocate more memory.
+      item: undefined,
+      request: undefined,
+      mayHaveTakenEffect: false,
+    }
   }
 
   /**
-   * Makes one attempt of a call, in a shared read, in a batch or alone.
+   * Returns a turn that the caller must send, or the result of an attempt that needed no turn of its own.
    *
-   * @type {(call: Call, sendAlone: SendAttempt) => Answer | Promise<Answer>}
+   * @type {(call: Call, sendAlone: SendAttempt) => Answer | Promise<Turn | Answer>}
    */
-  #attemptInTurn(call, sendAlone) {
+  #awaitTurn(call, sendAlone) {
     if (call.signal?.aborted) return abortedAnswer(call)
     if (hasRequestScopedIO) return sendAlone(call)
     if (call.sharedURL && this.#sharedReads) return this.#sharedReads.attempt(call, call.sharedURL, sendAlone)
-    return this.#laneOf(call).attempt(call, sendAlone)
+    return this.#laneOf(call).enqueue(call)
   }
 
   /** @type {(call: Call) => Lane} */
@@ -1432,7 +1454,11 @@ const hasRequestScopedIO =
  * @typedef {object} Turn The permission to send one request.
  * @property {number} startedAt
  * @property {Ticket[]} others The other attempts that the request must carry, as a batch.
+ * @property {(sendAlone: SendAttempt) => Promise<Answer>} send Sends the request, and ends the turn.
  */
+
+/** @type {(result: Turn | Answer) => result is Answer} */
+const isAnswer = (result) => 'status' in result
 
 /**
  * @typedef {object} Ticket One attempt of a call in a queue.
@@ -1496,20 +1522,22 @@ class Lane {
   }
 
   /**
-   * Makes one attempt of a call when the lane has room, either in a batch or with sendAlone. The request starts here,
-   * so that tracing libraries and frameworks see the caller's asynchronous context. The dispatch sends nothing, because
-   * it runs in the context of whichever call last woke the lane.
+   * Makes one attempt of a call in its turn, either in a batch or with sendAlone.
    *
-   * @type {(call: Call, sendAlone: SendAttempt) => Promise<Answer>}
+   * @type {(turn: Turn, call: Call, sendAlone: SendAttempt) => Promise<Answer>}
    */
-  async attempt(call, sendAlone) {
-    const turn = await this.#enqueue(call)
-    if ('status' in turn) return turn
+  async #send(turn, call, sendAlone) {
     /** @type {Answer | undefined} */
     let answer
     try {
-      if (this.#batcher && turn.others.length > 0) answer = await this.#batcher.send(call, turn.others)
-      else answer = call.signal?.aborted ? abortedAnswer(call) : await sendAlone(call)
+      if (this.#batcher && turn.others.length > 0) {
+        const [own, ...answers] = await this.#batcher.send([call, ...turn.others.map((ticket) => ticket.call)])
+        // All callers must resume in the same round of microtasks. A late caller would miss the batch of their next calls.
+        for (const [index, other] of answers.entries()) turn.others[index]?.resolve(other)
+        answer = /** @type {Answer} */ (own)
+      } else {
+        answer = call.signal?.aborted ? abortedAnswer(call) : await sendAlone(call)
+      }
       return answer
     } finally {
       this.#endTurn(turn, answer)
@@ -1523,11 +1551,13 @@ class Lane {
   }
 
   /**
-   * Returns a turn, or the result of the attempt if it expired or joined the batch of another call.
+   * Returns a turn, or the result of the attempt if it expired or joined the batch of another call. The caller sends the
+   * turn, so that tracing libraries and frameworks see its asynchronous context. The dispatch sends nothing, because it
+   * runs in the context of whichever call last woke the lane.
    *
    * @type {(call: Call) => Promise<Turn | Answer>}
    */
-  #enqueue(call) {
+  enqueue(call) {
     return new Promise((resolve) => {
       const ticket = { call, queuedAt: Date.now(), resolve }
       // A reservation that may already hold units goes first, so that its caller learns about them.
@@ -1565,7 +1595,7 @@ class Lane {
     this.#freeOldSlots()
     while (this.#queue.length > 0 && this.#hasRoom()) {
       const [first, ...others] = this.#takeTickets()
-      first?.resolve(this.#startTurn(others))
+      first?.resolve(this.#startTurn(first.call, others))
     }
     if (this.#queue.length > 0) {
       this.#timer ??= setInterval(() => this.#checkQueue(), queueCheckInterval)
@@ -1595,9 +1625,10 @@ class Lane {
     return this.#slots.size < slots || (!this.#batcher && this.#idleConnections.count > 0)
   }
 
-  /** @type {(others: Ticket[]) => Turn} */
-  #startTurn(others) {
-    const turn = { startedAt: Date.now(), others }
+  /** @type {(call: Call, others: Ticket[]) => Turn} */
+  #startTurn(call, others) {
+    /** @type {Turn} */
+    const turn = { startedAt: Date.now(), others, send: (sendAlone) => this.#send(turn, call, sendAlone) }
     const hasConnection = this.#idleConnections.take()
     if (this.#batcher || !hasConnection) this.#slots.add(turn)
     this.#requestsInFlight++
@@ -1927,16 +1958,13 @@ class Batcher {
   }
 
   /**
-   * Sends a call in a batch with other attempts. It resolves those, and returns the result of the call.
+   * Sends calls in a batch, and returns the result of each.
    *
-   * @type {(first: Call, others: Ticket[]) => Promise<Answer>}
+   * @type {(calls: Call[]) => Promise<Answer[]>}
    */
-  async send(first, others) {
-    const calls = [first, ...others.map(({ call }) => call)]
+  send(calls) {
     // A framework can throw from fetch to interrupt its caller. That must affect only the calls that it concerns.
-    const [own, ...answers] = await this.#attempt(calls).catch(() => calls.map(() => resendAlone(false)))
-    for (const [index, answer] of answers.entries()) others[index]?.resolve(answer)
-    return /** @type {Answer} */ (own)
+    return this.#attempt(calls).catch(() => calls.map(() => resendAlone(false)))
   }
 
   /** @type {(calls: Call[]) => Promise<Answer[]>} */
@@ -1980,7 +2008,8 @@ const sharedCall = (calls) => {
   const end = Math.min(...calls.map((call) => call.end))
   const endOfGrace = Math.min(...calls.map((call) => call.end + call.grace))
   const grace = end === Infinity ? 0 : endOfGrace - end
-  return { start: Date.now(), end, wait: 0, grace, retries: 0, node: '', isRead: calls[0]?.isRead ?? false }
+  const { operation, isRead = false } = /** @type {Call} */ (calls[0])
+  return { operation, start: Date.now(), end, wait: 0, grace, retries: 0, node: '', isRead }
 }
 
 /**
@@ -2107,8 +2136,9 @@ class SharedReads {
   /** @type {(url: string, read: SharedRead, previous: SharedRead | undefined, sendAlone: SendAttempt) => Promise<void>} */
   async #run(url, read, previous, sendAlone) {
     if (previous) await this.#waitFor(previous)
+    const turn = await this.#lane.enqueue(read.call)
     // A framework can throw from fetch to interrupt its caller. That must affect only the calls that it concerns.
-    const answer = await this.#lane.attempt(read.call, () => read.send(sendAlone)).catch(() => resendAlone(false))
+    const answer = isAnswer(turn) ? turn : await turn.send(() => read.send(sendAlone)).catch(() => resendAlone(false))
     if (this.#newest.get(url) === read) this.#newest.delete(url)
     read.deliver(answer)
     read.startNext()
@@ -2464,6 +2494,28 @@ class Stockade extends Client {
   async *watch(request = {}) {
     for await (const event of this.events(request)) if (event.type) yield event
   }
+}
+
+/**
+ * Returns the request with which a call is sent alone.
+ *
+ * @type {(call: Call) => ComposedRequest}
+ */
+const ownRequest = (call) => {
+  const { method, path } = call.operation
+  call.request ??= distributeFields(method, path, decodeItem(/** @type {QueuedItem} */ (call.item)))
+  return call.request
+}
+
+/**
+ * Keeps the further attempts of a call out of batches.
+ *
+ * @type {(call: Call) => void}
+ */
+const leaveBatches = (call) => {
+  const { url } = ownRequest(call)
+  call.item = undefined
+  if (call.operation.method === 'GET') call.sharedURL = url
 }
 
 /**
