@@ -36,11 +36,8 @@ KILLS   ?= 50
 BENCH    ?= .
 BENCHPKG ?= ./allocator/...
 
-# How many times make bench, bench-tls, bench-peers and growth repeat each measurement, and how long a timed one lasts. Set
-# BEFORE to the path of another stockade binary to compare it with this build in make bench and bench-tls. In make growth,
-# BEFORE is the directory of another checkout.
-ROUNDS  ?= 5
-SECONDS ?= $(if $(filter clients%,$(PART)),1,$(if $(filter hot,$(PART)),2,3))
+# For make bench and bench-tls, ROUNDS and SECONDS replace each benchmark's own number and duration of rounds. BEFORE is another
+# build to compare with. See bench/README.md.
 
 # The version of a release and its target platforms.
 VERSION   ?= $(shell deploy/release/version.sh)
@@ -126,9 +123,9 @@ source_files = $(wildcard $(shell git ls-files --cached --others --exclude-stand
 # These files of the separate Go modules predate the lint check. All other files are checked, including new ones.
 GO_UNLINTED = \
 	$(patsubst %,bench/peers/%.go,certificates cloud clouddelays/loop clouddelays/main clouddelays/relay doc \
-		drivers/go/fastcgi drivers/go/main drivers/go/redis etcd internal/socket/socket peer pg redis servers \
+		drivers/go/fastcgi drivers/go/main drivers/go/redis internal/socket/socket peer pg redis servers \
 		stockade) \
-	$(patsubst %,bench/peers/%_test.go,buyers catalog cgroup checkouts client cloud driver hot languages \
+	$(patsubst %,bench/peers/%_test.go,buyers cgroup checkouts client cloud driver languages \
 		latency memory overload requests sale stock systems table) \
 	$(patsubst %,tests/browser/%_test.go,bulk console drop export import keyboard messages report_loading reports roles \
 		selection stream warehouse) \
@@ -394,50 +391,25 @@ test-mysql: build ## Run the example shop's checkout with its MySQL schema on Ma
 	@cd examples/shop && PATH="/usr/bin:$$PATH" $(SHOP_TEST) tests/mysql_checkout.py
 
 ##@ Benchmarks
-.PHONY: bench bench-go bench-peers bench-tls bench-aged bench-reports growth failover members
+.PHONY: bench bench-go bench-tls bench-aged bench-reports failover members
 
-PEERS = cd bench/peers && PEERS_ROUNDS=$(ROUNDS) PEERS_SECONDS=$(SECONDS) PEERS_BEFORE='$(abspath $(BEFORE))' $(GO) test -timeout 3h -count 1 -v .
+PEERS_ENV = PEERS_ROUNDS=$(ROUNDS) PEERS_SECONDS=$(SECONDS) PEERS_BEFORE='$(abspath $(BEFORE))'
 
-# The part overload has its own defaults, so it gets ROUNDS and SECONDS only if you set them.
-if_set = $(if $(filter file,$(origin $1)),,$($1))
-OVERLOAD = OVERLOAD_ROUNDS=$(call if_set,ROUNDS) OVERLOAD_SECONDS=$(call if_set,SECONDS)
-
-# PART_PEERS lists the peers that PART needs.
-PART_PEERS = $(if $(PART),,redis valkey haproxy ioredis redis-py phpredis) \
-	$(if $(filter hot latency,$(PART)),redis valkey) \
-	$(if $(filter overload%,$(PART)),haproxy) \
-	$(if $(filter clients%,$(PART)),redis) \
-	$(if $(filter clients clients/node%,$(PART)),ioredis) \
-	$(if $(filter clients clients/asyncio% clients/threads%,$(PART)),redis-py) \
-	$(if $(filter clients clients/php%,$(PART)),phpredis)
-
-bench: ## Compare Stockade with Redis and Valkey, and measure overload and memory, for docs/evaluating/performance.md (about 90 minutes); PART=clients, PART=hot or (as root) PART=overload runs one part, and DELAYS=cloud or DELAYS=loopback one setup
-	@$(if $(strip $(PART_PEERS)),bench/peers/install.sh $(PART_PEERS))
-	@export $(OVERLOAD) && $(PEERS) -run '^TestParts$$/$(PART)'
+bench: ## Measure all figures of docs/evaluating/performance.md, and save them in bin/bench (about an hour, requires root); PART="clients cpu" runs only these parts, which bench/README.md lists
+	@$(PEERS_ENV) GO='$(GO)' bench/parts.sh $(PART)
 
 bench-go: ## Run the Go benchmarks that match BENCH (default all) in BENCHPKG (default ./allocator/...)
 	@$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(BENCHPKG)
 
-bench-peers: ## Install PostgreSQL, Redis and etcd and compare them with Stockade: correctness when clients crash, and throughput
-	@bench/peers/install.sh redis etcd postgresql
-	@$(PEERS) -run '^TestPatterns$$'
-
-bench-tls: ROUNDS = 3
 bench-tls: SECONDS = 1
 bench-tls: ## Compare Stockade with and without TLS (1 minute); PROFILE=DIR also writes CPU profiles of a node
-	@export PEERS_PROFILE='$(abspath $(PROFILE))' && $(PEERS) -run '^TestTLS$$'
+	@cd bench/peers && $(PEERS_ENV) PEERS_PROFILE='$(abspath $(PROFILE))' $(TEST) -count 1 -run '^TestTLS$$' -v .
 
 bench-aged: ## Measure snapshots, restarts and throughput of a cluster with ORDERS orders (default 5000000; requires Linux)
 	@$(AGED) -run "^TestAgedBenchmark\$$/$(AGED_STEPS)"
 
 bench-reports: ## Measure sales reports and order lists of a cluster with ORDERS orders (default 5000000; requires Linux)
 	@AGED_ROUND_SECONDS=$(ROUND_SECONDS) $(AGED) -run "^TestAgedReports\$$/$(AGED_STEPS)"
-
-growth: PART = (mix|checkouts|few|before|sales)
-growth: ROUNDS = 3
-growth: SECONDS =
-growth: ## Measure a sale on 3 to 24 simulated machines and redraw docs/evaluating/growth.svg (35 minutes, requires root); PART=cpu measures the CPU times for sizing instead, and bench/GROWTH.md lists the other parts
-	@export GROWTH_PICTURE='$(abspath docs/evaluating/growth.svg)' && $(PEERS) -run '^TestGrowth$$/$(PART)'
 
 failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)
 	@FAILOVER_KILLS=$(KILLS) FAILOVER_ROUTERS=$(ROUTERS) $(GO) test -timeout 24h -count 1 -run '^TestFailover$$' -v ./tests/e2e

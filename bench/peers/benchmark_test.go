@@ -13,7 +13,7 @@ import (
 
 // Environment variables can override the number of rounds and the duration of each measurement.
 var (
-	rounds              = intFromEnv("PEERS_ROUNDS", 5)
+	rounds              = intFromEnv("PEERS_ROUNDS", 3)
 	measurementDuration = secondsFromEnv("PEERS_SECONDS", 3*time.Second)
 )
 
@@ -34,30 +34,18 @@ func secondsFromEnv(name string, fallback time.Duration) time.Duration {
 	return fallback
 }
 
-// TestParts runs the parts of make bench. Each ratio is of two measurements from the same round. The results are valid
-// only on an otherwise idle machine. Each server runs only while it is measured, because even an idle cluster uses CPU
-// time.
+// TestParts runs the parts of make bench, apart from those of TestSimulatedMachines. Each ratio is of two measurements from
+// the same round. The results are valid only on an otherwise idle machine. Each server runs only while it is measured,
+// because even an idle cluster uses CPU time.
 func TestParts(t *testing.T) {
 	b := newBenchmark(t)
-	for _, part := range []struct {
-		name    string
-		measure func(*benchmark)
-	}{
-		{"hot", withEachDelays((*benchmark).compareHotSKU)},
-		{"latency", withEachDelays((*benchmark).measureLatency)},
-		{"memory", (*benchmark).measureConnectionMemory},
-		{"catalogue", (*benchmark).compareCatalogs},
-		{"million", (*benchmark).measureMillionSKUMemory},
-	} {
-		b.subtest(part.name, func(b *benchmark) {
-			for round := range rounds {
-				b.Logf("round %d of %d", round+1, rounds)
-				part.measure(b)
-			}
-		})
-	}
-	b.subtest("overload", (*benchmark).measureOverload)
 	b.subtest("clients", (*benchmark).compareClients)
+	b.subtest("latency", withEachDelays((*benchmark).measureLatency))
+	b.subtest("patterns", (*benchmark).comparePatterns)
+	b.subtest("overload", func(b *benchmark) { b.measureOverload(publishedDropCases) })
+	b.subtest("crowds", func(b *benchmark) { b.measureOverload(otherDropCases) })
+	b.subtest("cpu", (*benchmark).measureRouterCPUTime)
+	b.subtest("memory", (*benchmark).measureMemory)
 	b.printResults()
 }
 
@@ -84,7 +72,7 @@ func (b *benchmark) printResults() {
 	if len(b.rows) == 0 {
 		return
 	}
-	fmt.Printf("\n%d rounds, %v per measurement\n\n%s\n", rounds, measurementDuration, b.resultTable)
+	fmt.Printf("\n%s\n", b.resultTable)
 }
 
 // build is a Stockade binary to measure.
@@ -127,16 +115,6 @@ func (b *benchmark) must(err error) {
 
 // measurement runs for the given duration and returns its result, which is usually successful requests per second.
 type measurement func(time.Duration) float64
-
-// throughputMeasurement returns a measurement that keeps the given number of connections to addr busy.
-func (b *benchmark) throughputMeasurement(p requestTemplate, addr string, connections int) measurement {
-	return func(d time.Duration) float64 {
-		b.Helper()
-		sale, err := p.runLoad(connections, d, addr)
-		b.must(err)
-		return sale.rate()
-	}
-}
 
 // turnDuration is how long one measurement runs before interleave switches to the next.
 const turnDuration = 500 * time.Millisecond

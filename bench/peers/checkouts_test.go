@@ -1,48 +1,53 @@
 package peers
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 )
 
-// callerCounts lists the numbers of concurrent callers with which the client libraries are measured.
-var callerCounts = []int{1, 64, 512}
+// manyCallers is the number of concurrent callers of a busy application process.
+const manyCallers = 512
 
-// compareClients compares checkouts through Stockade's client libraries and through the Redis libraries. It records
-// the ratios, and prints the other figures as a table of its own.
+// clientCase is the load and the setup with which a language is measured.
+type clientCase struct {
+	callers int
+	delays  delays
+}
+
+// isCPUBound reports whether CPU time limits the rate. With cloud delays, a single caller mostly waits.
+func (c clientCase) isCPUBound() bool { return c.callers > 1 || c.delays == loopbackDelays }
+
+// clientCases returns the cases of a language. On loopback, they are only those in which Stockade compares worst.
+func (l language) clientCases() []clientCase {
+	cases := []clientCase{{1, cloudDelays}, {manyCallers, cloudDelays}}
+	if l.loopbackCallers > 0 {
+		cases = append(cases, clientCase{l.loopbackCallers, loopbackDelays})
+	}
+	return cases
+}
+
+// compareClients compares checkouts through Stockade's client libraries and through the Redis libraries.
 func (b *benchmark) compareClients() {
 	b.output("go", "build", "-o", b.goDriver(), "./drivers/go")
-	var versions []string
-	var table strings.Builder
+	var results clientResults
 	for _, l := range languages {
-		b.subtest(l.id, withEachDelays(func(b *benchmark) {
-			versions = append(versions, l.versions(b))
-			for _, callers := range callerCounts {
-				b.subtest(fmt.Sprintf("callers=%d,%s", callers, b.delays), func(b *benchmark) {
-					ours, peers := b.measureClients(l, callers)
-					if b.Failed() {
-						return
-					}
-					for _, c := range ours {
-						b.recordClientRatios(l, callers, c, peers)
-					}
-					for _, c := range slices.Concat(ours, peers) {
-						fmt.Fprintf(&table, "| %s | %s | %d | %s | %s | %s | %s | %s | %d |\n",
-							b.delays, l.name, callers, c.name, c.rates, c.p50s, c.p99s, c.memory, c.failures)
+		b.subtest(l.id, func(b *benchmark) {
+			versions := l.versions(b)
+			for _, c := range l.clientCases() {
+				b.subtest(fmt.Sprintf("callers=%d,%s", c.callers, c.delays), func(b *benchmark) {
+					b.delays = c.delays
+					ours, peers := b.measureClients(l, c)
+					if !b.Failed() {
+						results = append(results, clientResult{clientCase: c, language: l, versions: versions, ours: ours, peers: peers})
 					}
 				})
 			}
-		}))
+		})
 	}
-	fmt.Printf("\n%s\n\n", strings.Join(slices.Compact(versions), "; "))
-	fmt.Println("| delays | language | callers | client | checkouts/s | p50 latency, ms | p99 latency, ms | client memory, MiB | failures |")
-	fmt.Println("|---|---|---|---|---|---|---|---|---|")
-	fmt.Println(table.String())
+	results.print()
 }
 
 // checkoutServers are the servers that one process of each configuration uses.
@@ -96,22 +101,29 @@ type contender struct {
 }
 
 // measureClients measures the configurations of Stockade's client and of the Redis library.
-func (b *benchmark) measureClients(l language, callers int) (ours, peers []*contender) {
+func (b *benchmark) measureClients(l language, c clientCase) (ours, peers []*contender) {
 	ours = append(ours, &contender{name: "Stockade", redisConfig: redisConfig{mode: stockadeMode}})
-	for _, mode := range l.options {
-		ours = append(ours, &contender{name: "Stockade with " + string(mode), redisConfig: redisConfig{mode: mode}})
+	if c.callers == manyCallers {
+		for _, mode := range l.options {
+			ours = append(ours, &contender{name: "Stockade with " + string(mode), redisConfig: redisConfig{mode: mode}})
+		}
 	}
-	for _, config := range l.redisConfigs(callers) {
+	for _, config := range l.redisConfigs(c.callers) {
 		peers = append(peers, &contender{name: fmt.Sprintf("%s: %s", l.redisLibrary, config), redisConfig: config})
 	}
-	for process := range l.processes() {
-		b.subtest(fmt.Sprint("process=", process+1), func(b *benchmark) { b.measureProcesses(l, callers, ours, peers) })
+	// A just-in-time compiler treats every process differently, so that their CPU times can differ by half.
+	processes, roundsEach := 1, rounds
+	if l.hasJIT && c.isCPUBound() {
+		processes, roundsEach = rounds, 1
+	}
+	for process := range processes {
+		b.subtest(fmt.Sprint("process=", process+1), func(b *benchmark) { b.measureProcesses(l, c.callers, roundsEach, ours, peers) })
 	}
 	return ours, peers
 }
 
 // measureProcesses starts new servers and a new process of each contender, and interleaves their rounds.
-func (b *benchmark) measureProcesses(l language, callers int, ours, peers []*contender) {
+func (b *benchmark) measureProcesses(l language, callers, roundCount int, ours, peers []*contender) {
 	servers, stop := b.startCheckoutServers()
 	b.Cleanup(stop) // The drivers end first, or they would report their lost connections.
 	all := slices.Concat(ours, peers)
@@ -125,7 +137,7 @@ func (b *benchmark) measureProcesses(l language, callers int, ours, peers []*con
 		b.runVerifiedTurn(c, 0) // A slow start must not shorten the warm-up.
 		b.runVerifiedTurn(c, l.warmUp())
 	}
-	for range rounds {
+	for range roundCount {
 		for _, i := range rand.Perm(len(all)) {
 			b.measureTurn(all[i])
 		}
@@ -166,24 +178,4 @@ func (b *benchmark) runVerifiedTurn(c *contender, duration time.Duration) driver
 		b.Errorf("%s: %d units were sold, but %d checkouts were acknowledged", c.name, after-before, len(turn.Latencies))
 	}
 	return turn
-}
-
-// recordClientRatios compares Stockade in each round with hand-batched Redis, and with the ordinary configuration
-// that has the highest median rate.
-func (b *benchmark) recordClientRatios(l language, callers int, ours *contender, peers []*contender) {
-	record := func(peer *contender, peerName string) {
-		for round, rate := range ours.rates {
-			b.record(rate/peer.rates[round], "%s: %s ÷ %s, callers: %d", l.name, ours.name, peerName, callers)
-		}
-	}
-	var ordinary []*contender
-	for _, peer := range peers {
-		if peer.mode == batchedMode {
-			record(peer, "hand-batched "+l.redisLibrary)
-		} else {
-			ordinary = append(ordinary, peer)
-		}
-	}
-	best := slices.MaxFunc(ordinary, func(x, y *contender) int { return cmp.Compare(x.rates.median(), y.rates.median()) })
-	record(best, l.redisLibrary)
 }

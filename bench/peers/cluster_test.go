@@ -107,13 +107,6 @@ func (b *benchmark) cpuTime(processes ...*process) (sum time.Duration) {
 	return sum
 }
 
-// warmUp sends requests for a second without measuring.
-func (c *cluster) warmUp(p requestTemplate) {
-	c.Helper()
-	_, err := p.runLoad(64, time.Second, c.addr)
-	c.must(err)
-}
-
 // medianDuration calls f n times and returns the median duration of a call.
 func (b *benchmark) medianDuration(n int, f func() error) time.Duration {
 	b.Helper()

@@ -97,7 +97,7 @@ func (s simulator) measureTogether(ctx context.Context, clusters []*simulatedClu
 		result := layoutResult{layout: c.layout}
 		isLeader := c.findLeaders()
 		for round := range rounds {
-			result.rounds = append(result.rounds, summarizeRound(readings[i][round], readings[i][round+1], isLeader, c.nodes()))
+			result.rounds = append(result.rounds, summarizeRound(readings[i][round], readings[i][round+1], isLeader))
 		}
 		if counts := readings[i][rounds].counts; counts.Wrong > 0 {
 			s.Errorf("%v sent %d wrong responses. The first was:\n%s", c.layout, counts.Wrong, counts.FirstWrong)

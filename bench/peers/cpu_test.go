@@ -1,55 +1,86 @@
 package peers
 
 import (
-	"context"
 	"fmt"
-	"strings"
+	"os"
+	"time"
 )
 
-// A process is most efficient at its limit, where its batches are largest. The router and the leader are therefore
-// measured in different clusters.
-var (
-	busyRouterLayout = layout{machines: nodesPerShard + 1, shards: 1, sparesNodes: true}
-	busyLeaderLayout = layout{machines: 24, shards: 1, sparesNodes: true}
-)
-
-// cpuWorkloads contains the rows of the table of CPU times.
-var cpuWorkloads = []struct {
+// cpuWorkload is a row of the table of CPU times, on which docs/operations/sizing.md rests.
+type cpuWorkload struct {
 	title    string
 	traffic  string  // The key in trafficByName.
 	requests float64 // The number of requests that the row counts.
-}{
-	{"View of a SKU in a large catalog", "views", 1},
-	{"Reservation that is rejected as sold out", "rejections", 1},
-	{"Checkout: a reservation and its confirmation", "checkouts", 2},
-	{"Average request of a mixed sale", "mix", 1},
 }
 
-// measureCPUTimes prints the table on which docs/operations/sizing.md rests.
-func (s simulator) measureCPUTimes(ctx context.Context) {
-	var table strings.Builder
-	table.WriteString("| Work | Router, µs | Leader, µs |\n|---|---|---|\n")
+var (
+	mixedSaleWork = cpuWorkload{"Average request of a mixed sale", "mix", 1}
+	checkoutWork  = cpuWorkload{"Checkout: a reservation and its confirmation", "checkouts", 2}
+	cpuWorkloads  = []cpuWorkload{mixedSaleWork, checkoutWork}
+)
+
+// routerWarmUp fills the router's caches and buffers.
+const routerWarmUp = 2 * time.Second
+
+// measureRouterCPUTime prints the CPU time per request of a standalone router that has a real core to itself.
+func (b *benchmark) measureRouterCPUTime() {
+	fmt.Println("\n| Work | Router, µs | Requests/s | Router busy, % |\n|---|---|---|---|")
 	for _, w := range cpuWorkloads {
-		router := s.measureAlone(ctx, w.traffic, busyRouterLayout).column(func(r roundResult) float64 { return w.requests * r.routerMicros })
-		leader := s.measureAlone(ctx, w.traffic, busyLeaderLayout).column(func(r roundResult) float64 { return w.requests * r.leaderMicros })
-		if s.Failed() {
-			return
-		}
-		if len(router) > 0 && len(leader) > 0 { // PART can select single measurements.
-			fmt.Fprintf(&table, "| %s | %v | %v |\n", w.title, router, leader)
-		}
+		b.subtest(w.traffic, func(b *benchmark) { b.measureRouterRounds(w) })
 	}
-	fmt.Printf("\n%s\n", &table)
 }
 
-// measureAlone measures one cluster and stops it, so that it does not share the CPU's caches with the next.
-func (s simulator) measureAlone(ctx context.Context, part string, l layout) (result layoutResult) {
-	s.subtest(fmt.Sprintf("%s on %v", part, l), func(b *benchmark) {
-		alone := s
-		alone.benchmark = b
-		results := alone.compare(ctx, part, []layout{l})
-		fmt.Printf("\n%s\n", results.table())
-		result = results.of(l)
-	})
-	return result
+// measureRouterRounds prints the row of one workload.
+func (b *benchmark) measureRouterRounds(w cpuWorkload) {
+	router, load := b.startPinnedRouter(w.traffic)
+	read := func() reading {
+		counts, _, err := load.status()
+		b.must(err)
+		if counts.Wrong > 0 {
+			b.Fatalf("the router sent %d wrong responses. The first was:\n%s", counts.Wrong, counts.FirstWrong)
+		}
+		return reading{counts: counts, cpuTimes: []time.Duration{b.cpuTime(router)}}
+	}
+	b.must(load.sendTo(load.addrs))
+	time.Sleep(routerWarmUp)
+
+	var micros, rates, busyPercents samples
+	for range rounds {
+		began, from := time.Now(), read()
+		time.Sleep(measurementDuration)
+		to, seconds := read(), time.Since(began).Seconds()
+		used := (to.cpuTimes[0] - from.cpuTimes[0]).Seconds()
+		useful := float64(to.counts.Useful - from.counts.Useful)
+		micros = append(micros, w.requests*1e6*used/useful)
+		rates = append(rates, useful/seconds)
+		busyPercents = append(busyPercents, 100*used/seconds)
+	}
+	fmt.Printf("| %s | %v | %v | %v |\n", w.title, micros, rates, busyPercents)
+}
+
+// startPinnedRouter starts a standalone router on one core. Three nodes and a paused load generator share the other core.
+// The nodes' data is in memory, so that no disk keeps the router waiting.
+func (b *benchmark) startPinnedRouter(trafficName string) (router *process, load *balancer) {
+	cores, err := chooseHostCores()
+	b.must(err)
+	dir, err := os.MkdirTemp("/dev/shm", "stockade-cpu")
+	b.must(err)
+	c := &cluster{benchmark: b, Servers: &Servers{dir: dir, routers: 1, env: []string{"GOMAXPROCS=1"}}}
+	b.Cleanup(c.kill)
+	b.must(c.startNodes(b.Context(), b.builds[0].program, nodesPerShard))
+	c.awaitStableLeaders()
+	c.createStock(b.Context(), trafficByName[trafficName])
+	c.awaitQuiet()
+
+	load, err = startBalancer(trafficName, c.routerAddrs, c.StockadeAdminURLs[nodesPerShard:])
+	b.must(err)
+	b.Cleanup(load.close)
+	b.must(load.sendTo(nil)) // The generator responds once it is connected.
+	b.must(pinToCore(load.generator.Process.Pid, cores.generators))
+	for _, node := range c.processes[:nodesPerShard] {
+		b.must(pinToCore(node.cmd.Process.Pid, cores.generators))
+	}
+	router = c.processes[nodesPerShard]
+	b.must(pinToCore(router.cmd.Process.Pid, cores.machines))
+	return router, load
 }

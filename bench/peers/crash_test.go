@@ -1,9 +1,11 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -12,7 +14,7 @@ import (
 
 // crashSale is a sale in which clients are killed during their requests.
 type crashSale struct {
-	sold, killed atomic.Int64
+	sold atomic.Int64
 
 	mu         sync.Mutex
 	soldOrders map[string]bool // The orders whose response was Sold.
@@ -68,7 +70,6 @@ func (c *crashSale) buyUntilResponse(t *testing.T, p Peer, order string, random 
 		kill()
 		switch {
 		case err != nil:
-			c.killed.Add(1)
 			continue
 		case o == Sold:
 			c.sold.Add(1)
@@ -85,30 +86,40 @@ func (c *crashSale) buyUntilResponse(t *testing.T, p Peer, order string, random 
 
 // crashFindings counts the errors of a peer.
 type crashFindings struct {
-	killed     int // requests that a client abandoned
 	sold       int // orders whose response was Sold
 	oversold   int // sold orders beyond the stock
 	stranded   int // units that are neither available nor part of an order
 	duplicated int // orders with more than one unit
 	lost       int // orders whose response was Sold, but that have no unit
-
-	storesOrders bool // If it is false, duplicated and lost orders cannot be counted.
 }
 
 func (f crashFindings) isCorrect() bool {
-	return f.storesOrders && f.sold == crashStock && f.stranded+f.duplicated+f.lost == 0
+	return f.sold == crashStock && f.stranded+f.duplicated+f.lost == 0
+}
+
+// String describes the result for the table of patterns.
+func (f crashFindings) String() string {
+	if f.isCorrect() {
+		return "Correct"
+	}
+	var faults []string
+	for _, fault := range []struct {
+		name  string
+		count int
+	}{{"oversold", f.oversold}, {"stranded", f.stranded}, {"duplicated", f.duplicated}, {"lost", f.lost}} {
+		if fault.count > 0 {
+			faults = append(faults, fmt.Sprint(fault.count, " ", fault.name))
+		}
+	}
+	return "**" + cmp.Or(strings.Join(faults, ", "), "Units left unsold") + "**"
 }
 
 func (c *crashSale) countErrors(t *testing.T, p Peer) crashFindings {
 	t.Helper()
 	count := awaitStableState(t, p)
-	f := crashFindings{killed: int(c.killed.Load()), sold: int(c.sold.Load()), storesOrders: count.Orders != nil}
+	f := crashFindings{sold: int(c.sold.Load())}
 	taken := crashStock - count.Available
 	f.oversold = max(0, f.sold-crashStock)
-	if !f.storesOrders {
-		f.stranded = max(0, taken-f.sold)
-		return f
-	}
 	reserved := 0
 	for _, units := range count.Orders {
 		reserved += units

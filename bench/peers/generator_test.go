@@ -36,7 +36,7 @@ const generatorPause = 500 * time.Microsecond
 func TestGeneratorProcess(t *testing.T) {
 	encoded := os.Getenv(generatorEnv)
 	if encoded == "" {
-		t.Skip("make growth starts this process")
+		t.Skip("make bench starts this process")
 	}
 	var config generatorConfig
 	if err := json.Unmarshal([]byte(encoded), &config); err != nil {

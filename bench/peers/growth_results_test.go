@@ -15,14 +15,13 @@ type roundResult struct {
 	targets   float64 // The machines that got requests at the end of the round.
 	// The CPU time per useful response, in microseconds, is the sum over the leaders and over all other machines.
 	leaderMicros, otherMicros float64
-	routerMicros              float64 // The part of otherMicros that the standalone routers used.
 	// These are the average shares of the round for which the machines were busy.
 	leadersBusy, othersBusy float64
 	busiest                 float64 // The highest share of any machine.
 }
 
-// summarizeRound calculates the figures between two readings. The machines after the first nodes are standalone routers.
-func summarizeRound(from, to reading, isLeader []bool, nodes int) roundResult {
+// summarizeRound calculates the figures between two readings.
+func summarizeRound(from, to reading, isLeader []bool) roundResult {
 	seconds := (to.at - from.at).Seconds()
 	useful := float64(to.counts.Useful - from.counts.Useful)
 	shed := float64(to.counts.Shed - from.counts.Shed)
@@ -31,9 +30,6 @@ func summarizeRound(from, to reading, isLeader []bool, nodes int) roundResult {
 	for i := range isLeader {
 		used := (to.cpuTimes[i] - from.cpuTimes[i]).Seconds()
 		r.busiest = max(r.busiest, used/seconds)
-		if i >= nodes {
-			r.routerMicros += 1e6 * used / useful
-		}
 		if isLeader[i] {
 			leaders++
 			leaderSeconds += used
@@ -62,6 +58,11 @@ func (r layoutResult) column(figure func(roundResult) float64) (values samples) 
 
 func (r layoutResult) rates() samples {
 	return r.column(func(round roundResult) float64 { return round.rate })
+}
+
+// leaderMicros returns the leaders' CPU time for one unit of work in each round.
+func (r layoutResult) leaderMicros(w cpuWorkload) samples {
+	return r.column(func(round roundResult) float64 { return w.requests * round.leaderMicros })
 }
 
 // relativeTo returns the throughput in each round, divided by that of another cluster in the same round.
@@ -115,9 +116,19 @@ func (c comparison) table() string {
 	return text.String()
 }
 
-// ratioLine formats the throughput of one layout relative to another.
-func (c comparison) ratioLine(l, baseline layout) string {
-	return fmt.Sprintf("%v ÷ %v: %v", l, baseline, c.of(l).relativeTo(c.of(baseline)))
+// growthTable formats the throughput of clusters that each have twice the machines of the one before.
+func (c comparison) growthTable() string {
+	var text strings.Builder
+	text.WriteString("| Machines | Layout | Requests/s | Relative to three machines |\n|---|---|---|---|\n")
+	for i, r := range c {
+		relative := "1"
+		if i > 0 {
+			relative = r.relativeTo(c[0]).String()
+		}
+		fmt.Fprintf(&text, "| %d | %s on %d nodes, and %d routers | %v | %s |\n",
+			r.machines, formatShards(r.shards), r.nodes(), r.machines-r.nodes(), r.rates(), relative)
+	}
+	return text.String()
 }
 
 func TestSimulationSummarizesARound(t *testing.T) {
@@ -126,10 +137,10 @@ func TestSimulationSummarizesARound(t *testing.T) {
 	to := reading{at: 1500 * ms, counts: responseCounts{Useful: 1500, Shed: 257}, targets: 2, cpuTimes: []time.Duration{126 * ms, 501 * ms, 126 * ms}}
 	want := roundResult{
 		rate: 2000, shedShare: 0.2, targets: 2,
-		leaderMicros: 500, otherMicros: 250, routerMicros: 125,
+		leaderMicros: 500, otherMicros: 250,
 		leadersBusy: 1, othersBusy: 0.25, busiest: 1,
 	}
-	if got := summarizeRound(from, to, []bool{false, true, false}, 2); got != want {
+	if got := summarizeRound(from, to, []bool{false, true, false}); got != want {
 		t.Errorf("summarizeRound returned %+v, want %+v", got, want)
 	}
 }

@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -14,36 +13,17 @@ import (
 	"stockade/bench/peers/internal/slowclock"
 )
 
-// growthPath is a way to grow a cluster. Each layout has twice the machines of the one before.
-type growthPath struct {
-	name    string
-	layouts []layout
-}
+// advisedLayouts is the way to grow a cluster that the manual advises. Each layout has twice the machines of the one before.
+var advisedLayouts = []layout{{machines: 3, shards: 1}, {machines: 6, shards: 1}, leaderLayout, {machines: 24, shards: 2}}
 
-// growthPaths starts with the path that the manual advises.
-var growthPaths = []growthPath{
-	{"Routers first, as advised", pathWithShards(1, 1, 1, 2)},
-	{"Routers only", pathWithShards(1, 1, 1, 1)},
-	{"One shard per three nodes", pathWithShards(1, 2, 4, 8)},
-}
-
-// pathWithShards returns layouts of 3, 6, 12 and more machines with the given numbers of shards.
-func pathWithShards(shards ...int) (layouts []layout) {
-	for i, n := range shards {
-		layouts = append(layouts, layout{machines: 3 << i, shards: n})
-	}
-	return layouts
-}
+// leaderLayout is the largest advised layout with one shard. The leader's CPU time per request is measured in it.
+var leaderLayout = layout{machines: 12, shards: 1}
 
 // shardLayouts contains the ways to divide 24 machines that are compared for every kind of traffic.
 var shardLayouts = []layout{{machines: 24, shards: 1}, {machines: 24, shards: 2}, {machines: 24, shards: 4}}
 
-// TestGrowth runs the parts of make growth, which bench/GROWTH.md describes.
-func TestGrowth(t *testing.T) {
-	picture := os.Getenv("GROWTH_PICTURE")
-	if picture == "" {
-		t.Skip("run this test with make growth")
-	}
+// TestSimulatedMachines runs the parts of make bench that bench/GROWTH.md describes.
+func TestSimulatedMachines(t *testing.T) {
 	// Catch signals, so that the control groups are always removed. SIGPIPE does not end the benchmark, because a write
 	// to the connection of a stopped node raises it too.
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -52,30 +32,17 @@ func TestGrowth(t *testing.T) {
 	defer signal.Reset(syscall.SIGPIPE)
 
 	b := &benchmark{T: t, programDir: t.TempDir()}
-	ranParts := 0
 	part := func(name string, run func(*benchmark)) {
 		b.subtest(name, func(b *benchmark) {
-			ranParts++
 			b.must(ctx.Err())
 			run(b)
 		})
 	}
-	part("mix", func(b *benchmark) { b.newSimulator(ctx).measureGrowthPaths(ctx, picture) })
-	part("checkouts", func(b *benchmark) { b.newSimulator(ctx).compareShards(ctx, "checkouts") })
-	part("few", func(b *benchmark) { b.newSimulator(ctx).compareShards(ctx, "few") })
-	part("cpu", func(b *benchmark) { b.newSimulator(ctx).measureCPUTimes(ctx) })
-	part("before", func(b *benchmark) {
-		checkout := os.Getenv("PEERS_BEFORE")
-		if checkout == "" {
-			b.Skip("set BEFORE to the directory of another checkout")
-		}
-		b.newSimulator(ctx).compareBuilds(ctx, checkout)
-	})
+	part("growth", func(b *benchmark) { b.newSimulator(ctx).measureGrowth(ctx) })
+	part("shards", func(b *benchmark) { b.newSimulator(ctx).compareShards(ctx) })
+	part("builds", func(b *benchmark) { b.newSimulator(ctx).compareBuilds(ctx, os.Getenv("PEERS_BEFORE")) })
 	part("sales", func(b *benchmark) { b.checkWholeSales(ctx, shortSales...) })
 	part("long", func(b *benchmark) { b.checkWholeSales(ctx, longSale) })
-	if ranParts == 0 {
-		t.Error("PART selects no part. bench/GROWTH.md lists their names.")
-	}
 }
 
 // newSimulator builds this source tree with the slow clock.
@@ -89,51 +56,61 @@ func (b *benchmark) newSimulator(ctx context.Context) simulator {
 	return simulator{benchmark: b, cores: cores, program: program}
 }
 
-// measureGrowthPaths sends the mix to the layouts of all paths and to shardLayouts, and draws the chart if the results are valid.
-func (s simulator) measureGrowthPaths(ctx context.Context, picture string) {
-	var layouts []layout
-	for _, path := range growthPaths {
-		layouts = append(layouts, path.layouts...)
-	}
-	layouts = append(layouts, shardLayouts...)
-	slices.SortFunc(layouts, func(a, b layout) int { return cmp.Or(a.machines-b.machines, a.shards-b.shards) })
-	layouts = slices.Compact(layouts)
-
-	results := s.compare(ctx, "mix", layouts)
-	fmt.Printf("\n%s", results.table())
-	for _, path := range growthPaths {
-		fmt.Printf("\n%s:\n", path.name)
-		for i, l := range path.layouts[1:] {
-			fmt.Printf("- %s\n", results.ratioLine(l, path.layouts[i]))
+// measureGrowth prints the throughput of the advised layouts, and the leader's CPU time per request. The time for the mix comes
+// from the same rounds as the throughput, so that the two agree.
+func (s simulator) measureGrowth(ctx context.Context) {
+	leaderTimes := make(map[cpuWorkload]samples)
+	s.runAlone(mixedSaleWork.traffic, func(s simulator) {
+		results := s.compare(ctx, mixedSaleWork.traffic, advisedLayouts)
+		fmt.Printf("\n%s\n%s\n", results.growthTable(), results.table())
+		leaderTimes[mixedSaleWork] = results.of(leaderLayout).leaderMicros(mixedSaleWork)
+	})
+	s.runAlone(checkoutWork.traffic, func(s simulator) {
+		results := s.compare(ctx, checkoutWork.traffic, []layout{leaderLayout})
+		fmt.Printf("\n%s\n", results.table())
+		leaderTimes[checkoutWork] = results.of(leaderLayout).leaderMicros(checkoutWork)
+	})
+	fmt.Println("\n| Work | Leader, µs |\n|---|---|")
+	for _, w := range cpuWorkloads {
+		if micros, wasMeasured := leaderTimes[w]; wasMeasured {
+			fmt.Printf("| %s | %v |\n", w.title, micros)
 		}
-	}
-	if !s.Failed() {
-		s.must(os.WriteFile(picture, []byte(drawGrowthChart(results, growthPaths)), 0o644))
-		fmt.Println("\nWrote the chart to", picture)
 	}
 }
 
-func (s simulator) compareShards(ctx context.Context, part string) {
-	fmt.Printf("\n%s\n", s.compare(ctx, part, shardLayouts).table())
+// compareShards sends each kind of traffic to shardLayouts.
+func (s simulator) compareShards(ctx context.Context) {
+	for _, name := range []string{"mix", "checkouts", "few"} {
+		s.runAlone(name, func(s simulator) { fmt.Printf("\n%s\n", s.compare(ctx, name, shardLayouts).table()) })
+	}
+}
+
+// runAlone runs f as a subtest. Its clusters stop when it ends, so that they take no CPU time from the next measurement.
+func (s simulator) runAlone(name string, f func(simulator)) {
+	s.subtest(name, func(b *benchmark) {
+		alone := s
+		alone.benchmark = b
+		f(alone)
+	})
 }
 
 // compareBuilds sends the mix to the smallest and the largest cluster of the advised path, of this build and of another
 // checkout.
 func (s simulator) compareBuilds(ctx context.Context, checkout string) {
 	if _, err := os.Stat(filepath.Join(checkout, "go.mod")); err != nil {
-		s.Fatalf("BEFORE must be the directory of a checkout, because make growth compiles it with a slow clock: %v", err)
+		s.Fatalf("BEFORE must be the directory of a checkout, because this part compiles it with a slow clock: %v", err)
 	}
 	s.beforeProgram = filepath.Join(s.programDir, "slow-stockade-before")
 	s.must(slowclock.Build(ctx, checkout, s.beforeProgram))
 
 	var layouts []layout
-	advised := growthPaths[0].layouts
-	for _, l := range []layout{advised[0], advised[len(advised)-1]} {
+	for _, l := range []layout{advisedLayouts[0], advisedLayouts[len(advisedLayouts)-1]} {
 		layouts = append(layouts, layout{machines: l.machines, shards: l.shards, isBefore: true}, l)
 	}
 	results := s.compare(ctx, "mix", layouts)
 	fmt.Printf("\n%s\n", results.table())
-	for pair := range slices.Chunk(layouts, 2) {
-		fmt.Printf("- %s\n", results.ratioLine(pair[1], pair[0]))
+	fmt.Println("| Cluster | Requests/s relative to the BEFORE build |\n|---|---|")
+	for pair := range slices.Chunk(results, 2) {
+		fmt.Printf("| %v | %v |\n", pair[1].layout, pair[1].relativeTo(pair[0]))
 	}
 }

@@ -1,20 +1,19 @@
 #!/bin/sh
 # Installs servers and Redis libraries, unless they are there, without starting any service: tests and benchmarks start
-# their own. Names (redis, valkey, etcd, postgresql, haproxy, ioredis, redis-py, phpredis) choose some; else all.
+# their own. Names (redis, postgresql, haproxy, ioredis, redis-py, phpredis) choose some; else all.
 set -eu
-wanted=" ${*:-redis valkey etcd postgresql haproxy ioredis redis-py phpredis} "
+wanted=" ${*:-redis postgresql haproxy ioredis redis-py phpredis} "
 wants() { case "$wanted" in *" $1 "*) ;; *) return 1 ;; esac; }
 
 peers=$(cd "$(dirname "$0")" && pwd)
 bin=$(cd "$peers/../.." && pwd)/bin
 install=$peers/../../scripts/install.sh
 
-# Debian's Redis is years behind, so these two come from conda-forge. Your own build in bin/NAME/bin works too.
-for server in redis=8.8 valkey=9.1; do
-  name=${server%=*} version=${server#*=}
-  wants "$name" || continue
-  "$bin/$name/bin/$name-server" --version 2>/dev/null | grep -qF "v=$version." || "$install" conda "$name" "$name-server=$version"
-done
+# Debian's Redis is years behind, so it comes from conda-forge. Your own build in bin/redis/bin works too.
+if wants redis; then
+  version=8.8
+  "$bin/redis/bin/redis-server" --version 2>/dev/null | grep -qF "v=$version." || "$install" conda redis "redis-server=$version"
+fi
 
 if wants redis-py; then
   python=3.13 redis_py=7.4.0 hiredis=3.3.1
@@ -34,7 +33,6 @@ has_php_fpm() {
 }
 
 need=
-! wants etcd || command -v etcd >/dev/null || need="$need etcd-server"
 ! wants haproxy || command -v haproxy >/dev/null || need="$need haproxy"
 ! wants postgresql || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need="$need postgresql"
 ! wants phpredis || has_php_fpm || need="$need php-cli php-fpm php-curl php-redis php-apcu"

@@ -19,14 +19,16 @@ type language struct {
 	id           string // The name of its subtest.
 	name         string
 	redisLibrary string
-	// options lists the modes of Stockade's client that are measured in addition to its defaults.
+	// options lists the modes of Stockade's client that are also measured with many callers.
 	options []driverMode
 	// ordinary returns the configurations of the Redis library that can be the fastest for concurrent callers.
 	ordinary func(callers int) []redisConfig
 	canBatch bool // Whether callers share a process, so that an application can batch their calls.
 	hasJIT   bool // Whether a just-in-time compiler optimizes the code while it runs.
-	start    func(*benchmark, driverSettings) *driver
-	versions func(*benchmark) string
+	// loopbackCallers is the number of callers with which the language is also measured on loopback, or 0.
+	loopbackCallers int
+	start           func(*benchmark, driverSettings) *driver
+	versions        func(*benchmark) string
 }
 
 // warmUp returns how long each process runs before it is measured. Node.js keeps getting faster for about eight seconds.
@@ -35,15 +37,6 @@ func (l language) warmUp() time.Duration {
 		return 10 * time.Second
 	}
 	return time.Second
-}
-
-// processes returns how many processes of each configuration are measured. A just-in-time compiler treats every process
-// differently, so that their CPU times can differ by half.
-func (l language) processes() int {
-	if l.hasJIT {
-		return 3
-	}
-	return 1
 }
 
 // redisConfig is a way to use a Redis library.
@@ -82,7 +75,7 @@ var languages = []language{
 		versions: func(*benchmark) string { return runtime.Version() + ", go-redis " + redis.Version() },
 	},
 	{
-		id: "node", name: "Node.js", redisLibrary: "ioredis", canBatch: true, hasJIT: true,
+		id: "node", name: "Node.js", redisLibrary: "ioredis", canBatch: true, hasJIT: true, loopbackCallers: 1,
 		options:  []driverMode{nodeHTTPMode},
 		ordinary: func(int) []redisConfig { return []redisConfig{{autoMode, 1}, {autoMode, 2}} },
 		start: func(b *benchmark, s driverSettings) *driver {
@@ -96,7 +89,7 @@ var languages = []language{
 	pythonLanguage("asyncio"),
 	pythonLanguage("threads"),
 	{
-		id: "php", name: "PHP-FPM", redisLibrary: "phpredis",
+		id: "php", name: "PHP-FPM", redisLibrary: "phpredis", loopbackCallers: manyCallers,
 		ordinary: func(callers int) []redisConfig { return []redisConfig{{poolMode, fpmWorkers(callers)}} },
 		start:    (*benchmark).startPHPDriver,
 		versions: func(b *benchmark) string {

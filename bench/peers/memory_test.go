@@ -19,13 +19,25 @@ const (
 	gcCycles = 4
 )
 
-// measureConnectionMemory measures the memory that a node of each build needs for an idle connection that has
+// measureMemory measures the memory of connections in every round. It creates a million SKUs only once, because that takes
+// long and their memory hardly varies.
+func (b *benchmark) measureMemory() {
+	for range rounds {
+		b.measureConnectionMemory()
+	}
+	b.measureMillionSKUMemory()
+}
+
+// measureConnectionMemory measures the memory that a node of each build needs for an idle TLS connection that has
 // made one reservation.
 func (b *benchmark) measureConnectionMemory() {
-	systems := b.clusterPairs().systems()
+	var systems []*system
+	for _, binary := range b.builds {
+		systems = append(systems, b.stockadeSystem(binary, withTLS))
+	}
 	stop := b.startAll(systems...)
 	defer stop()
-	for _, s := range systems {
+	for i, s := range systems {
 		b.openIdleConnections(s, connectionCounts[0]).close() // The first requests allocate memory that all connections share.
 		before := b.liveMemory(s.Servers)
 		var groups []*loadClient
@@ -36,26 +48,22 @@ func (b *benchmark) measureConnectionMemory() {
 		for _, c := range groups {
 			c.close()
 		}
-		b.record(float64(growth)/idleConnections/1024, "%s: memory per idle connection, KiB", s.name)
+		b.record(float64(growth)/idleConnections/1024, "%sEach idle TLS connection, KiB", b.builds[i].label)
 	}
 }
 
 // measureMillionSKUMemory measures the memory that a node of each build needs for a million newly created SKUs on
 // six active shards.
 func (b *benchmark) measureMillionSKUMemory() {
-	stock := uniformCatalog("m-", 1_000_000, catalogUnitsPerSKU)
-	var megabytes []float64
+	stock := uniformCatalog("m-", 1_000_000, 30)
 	for _, binary := range b.builds {
 		c := b.startCluster(binary, defaultShards)
 		c.awaitStableLeaders()
-		restockClusters(stock, c)
+		c.createCatalog(stock)
+		c.awaitQuiet()
 		used := float64(b.liveMemory(c.Servers)) / 1e6
 		c.kill()
-		megabytes = append(megabytes, used)
-		b.record(used, "%sa million SKUs on six active shards: memory of one node, MB", binary.label)
-	}
-	for _, before := range megabytes[1:] {
-		b.record(megabytes[0]/before, "a million SKUs on six active shards: memory ÷ the BEFORE build")
+		b.record(used, "%sA node with 1,000,000 SKUs of 30 units each, and six active shards, MB", binary.label)
 	}
 }
 

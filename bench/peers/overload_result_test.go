@@ -80,10 +80,9 @@ func (r *dropResult) print() {
 
 func (r *dropResult) printSummary() {
 	row := func(name, format string, args ...any) {
-		fmt.Printf("| %s | %s |\n", name, fmt.Sprintf(format, args...))
+		fmt.Printf("%s: %s\n", name, fmt.Sprintf(format, args...))
 	}
 	c := &r.Crowd
-	fmt.Println("| measurement | result |\n|---|---|")
 	row("capacity", "%.0f calls/s", r.capacity)
 	row("offered ÷ capacity", "%.1f", r.Rates.Offered/r.capacity)
 	row("useful responses ÷ capacity", "%.2f", c.UsefulRate/r.capacity)
@@ -126,10 +125,9 @@ func (r *dropResult) group(operation string) callGroup {
 }
 
 func (r *dropResult) printGroups() {
-	fmt.Println("\n| operation | calls | useful | overloaded | failed | unknown | not sent | p50 ms | p95 ms | failures: status, code and calls |")
-	fmt.Println("|---|---|---|---|---|---|---|---|---|---|")
+	fmt.Println()
 	for _, g := range r.Crowd.Groups {
-		fmt.Printf("| %s | %d | %d | %d | %d | %d | %d | %.0f | %.0f | %v |\n",
+		fmt.Printf("%s: %d calls, %d useful, %d overloaded, %d failed, %d unknown, %d not sent, p50 %.0f ms, p95 %.0f ms, failures %v\n",
 			g.Operation, g.Calls, g.Useful, g.Overloaded, g.Failed, g.Unknown, g.NotSent, g.P50, g.P95, g.Failures)
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// dropTable collects the runs of the overload benchmark for the table in docs/evaluating/performance.md.
+// dropTable collects the runs of the overload benchmark for its tables.
 type dropTable map[dropRow]dropRounds
 
 type dropRow struct {
@@ -17,10 +17,28 @@ type dropRow struct {
 // dropRounds contains the result of one case in each round.
 type dropRounds []*dropResult
 
-var dropHeadings = []string{
-	"Setup", "Crowd", "Sale", "Useful responses ÷ capacity", "In the first 5 s", "Turns or tokens served, p95", "Reservations decided",
-	"Shoppers' failed confirmations, p95", "Winners' failed confirmations, p95", "Elections", "`stop-sales`", "Recovery",
+// dropColumns is one table of the results. Every row starts with its case.
+type dropColumns struct {
+	headings []string
+	cells    func(dropRounds, dropRow) []string
 }
+
+var (
+	// summaryColumns is the table of docs/evaluating/performance.md.
+	summaryColumns = dropColumns{
+		[]string{"Useful responses ÷ capacity", "Reservations decided", "Failed confirmations", "Recovery"},
+		dropRounds.summaryCells,
+	}
+	// detailColumns is the table of bench/RESULTS.md.
+	detailColumns = dropColumns{
+		[]string{
+			"Capacity, calls/s", "Useful responses ÷ capacity in the first 5 s", "Turns or tokens served, p95",
+			"Shoppers' failed confirmations, p95", "Winners' failed confirmations, p95", "Elections", "`stop-sales`",
+			"Exits and failed probes",
+		},
+		dropRounds.detailCells,
+	}
+)
 
 var setupLabels = map[dropSetup]string{
 	directToNodes:  "Direct",
@@ -44,41 +62,58 @@ func (t dropTable) add(binary build, d dropCase, r *dropResult) {
 	t[row] = append(t[row], r)
 }
 
-// print prints a Markdown table with the cases that have run.
-func (t dropTable) print(builds []build) {
-	fmt.Printf("\n| %s |\n%s|\n", strings.Join(dropHeadings, " | "), strings.Repeat("|---", len(dropHeadings)))
-	for _, d := range dropCases {
-		for _, binary := range builds {
-			row := dropRow{binary, d}
-			if runs := t[row]; len(runs) > 0 {
-				fmt.Printf("| %s |\n", strings.Join(runs.cells(row), " | "))
+// print prints both Markdown tables with the cases that have run.
+func (t dropTable) print(cases []dropCase, builds []build) {
+	for _, columns := range []dropColumns{summaryColumns, detailColumns} {
+		headings := append([]string{"Setup", "Crowd", "Sale"}, columns.headings...)
+		fmt.Printf("\n| %s |\n%s|\n", strings.Join(headings, " | "), strings.Repeat("|---", len(headings)))
+		for _, d := range cases {
+			for _, binary := range builds {
+				row := dropRow{binary, d}
+				if runs := t[row]; len(runs) > 0 {
+					fmt.Printf("| %s |\n", strings.Join(append(runs.caseCells(row), columns.cells(runs, row)...), " | "))
+				}
 			}
 		}
 	}
 	fmt.Print("\n† The load generator did not keep up in at least one round.\n\n")
 }
 
-// cells returns a cell for each of dropHeadings. The ratios are medians, and the percentages and counts cover the
-// calls of all rounds. The other figures are those of the worst round.
-func (runs dropRounds) cells(row dropRow) []string {
+func (runs dropRounds) caseCells(row dropRow) []string {
 	crowd := row.crowd.label()
 	if slices.ContainsFunc(runs, func(r *dropResult) bool { return r.Driver.Limit != "" }) {
 		crowd += " †"
 	}
+	return []string{row.label + setupLabels[row.setup], crowd, saleLabels[row.sale]}
+}
+
+func (runs dropRounds) summaryCells(dropRow) []string {
+	shoppersUseful, shoppersCalls := runs.count("shopper_confirm")
+	winnersUseful, winnersCalls := runs.count("confirm")
+	calls := shoppersCalls + winnersCalls
 	return []string{
-		row.label + setupLabels[row.setup],
-		crowd,
-		saleLabels[row.sale],
 		runs.column(func(r *dropResult) float64 { return r.Crowd.UsefulRate / r.capacity }).String(),
-		runs.column(func(r *dropResult) float64 { return r.Crowd.OpeningUsefulRate / r.capacity }).String(),
-		runs.usefulShare(row.sale.operation()) + ", " + runs.worstP95(row.sale.operation()),
 		runs.usefulShare("reserve"),
-		runs.describeConfirmations("shopper_confirm"),
-		runs.describeConfirmations("confirm"),
-		fmt.Sprintf("%.0f", slices.Max(runs.column(func(r *dropResult) float64 { return r.activeShardElections }))),
-		runs.worstStopSales().String(),
+		fmt.Sprintf("%d of %s", calls-shoppersUseful-winnersUseful, formatToPlace(float64(calls), 0)),
 		runs.worstRecovery(),
 	}
+}
+
+func (runs dropRounds) detailCells(row dropRow) []string {
+	return []string{
+		runs.column(func(r *dropResult) float64 { return r.capacity }).String(),
+		runs.column(func(r *dropResult) float64 { return r.Crowd.OpeningUsefulRate / r.capacity }).String(),
+		runs.usefulShare(row.sale.operation()) + ", " + runs.worstP95(row.sale.operation()),
+		runs.describeConfirmations("shopper_confirm"),
+		runs.describeConfirmations("confirm"),
+		runs.worstCount(func(r *dropResult) float64 { return r.activeShardElections }),
+		runs.worstStopSales().String(),
+		runs.worstCount(func(r *dropResult) float64 { return float64(r.exitedProcesses + r.failedProbes) }),
+	}
+}
+
+func (runs dropRounds) worstCount(count func(*dropResult) float64) string {
+	return formatToPlace(slices.Max(runs.column(count)), 0)
 }
 
 func (runs dropRounds) column(figure func(*dropResult) float64) (values samples) {

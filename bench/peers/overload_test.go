@@ -12,10 +12,7 @@ import (
 	"time"
 )
 
-var (
-	overloadRounds = intFromEnv("OVERLOAD_ROUNDS", 1)
-	peakDuration   = secondsFromEnv("OVERLOAD_SECONDS", time.Minute)
-)
+var peakDuration = secondsFromEnv("PEERS_SECONDS", 10*time.Second)
 
 const (
 	// loadFactor is the crowd's rate as a multiple of the capacity. A higher load would not reach the cluster. All
@@ -108,33 +105,38 @@ func (d dropCase) String() string {
 	return fmt.Sprintf("%s/%s/%s", d.setup, d.crowd, d.sale)
 }
 
-var dropCases = []dropCase{
+// publishedDropCases contains the cases of the performance page.
+var publishedDropCases = []dropCase{
+	{leaderKilled, goClients, withDraw},
+	{directToNodes, goClients, withTokens},
+	{behindRouter, extremeWorkers, withDraw},
+}
+
+// otherDropCases contains further cases for work on the overload protection.
+var otherDropCases = []dropCase{
 	{directToNodes, goClients, withDraw},
 	{behindHAProxy, goClients, withDraw},
-	{directToNodes, goClients, withTokens},
 	{behindHAProxy, goClients, withTokens},
-	{leaderKilled, goClients, withDraw},
 	{followerKilled, goClients, withDraw},
 	{behindRouter, scaledWorkers, withDraw},
 	{leaderKilled, scaledWorkers, withDraw},
 	{followerKilled, scaledWorkers, withDraw},
-	{behindRouter, extremeWorkers, withDraw},
 }
 
 // measureOverload runs stockade bench crowd above the capacity of a cluster. It prints each run when it ends, and then
 // a table of all rounds. Each round runs every case, so that a slow phase of the machine affects all cases alike.
-func (b *benchmark) measureOverload() {
+func (b *benchmark) measureOverload(cases []dropCase) {
 	// Catch signals, so that the control groups are always removed.
 	ctx, stop := signal.NotifyContext(b.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	results := make(dropTable)
-	defer results.print(b.builds)
-	for round := range overloadRounds {
-		for _, d := range dropCases {
+	defer results.print(cases, b.builds)
+	for round := range rounds {
+		for _, d := range cases {
 			b.subtest(d.String(), func(b *benchmark) {
 				for _, binary := range b.builds {
 					result := b.measureDrop(ctx, binary, d)
-					fmt.Printf("\n%s%v, peak of %v, round %d of %d\n\n", binary.label, d, peakDuration, round+1, overloadRounds)
+					fmt.Printf("\n%s%v, peak of %v, round %d of %d\n\n", binary.label, d, peakDuration, round+1, rounds)
 					result.print()
 					results.add(binary, d, result)
 				}

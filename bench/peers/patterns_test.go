@@ -3,7 +3,6 @@ package peers
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -19,11 +18,7 @@ const (
 )
 
 // crashSafePeers lists the peers that must handle killed clients correctly.
-var crashSafePeers = map[string]bool{
-	"pg-order": true, "pg-for-update": true, "pg-skip-locked": true, "pg-skip-locked-standby": true, "pg-cleanup": true,
-	"redis-lua": true, "redis-lua-wait": true, "queue": true, "etcd-txn": true, "etcd-txn-three": true,
-	"stockade": true, "stockade-go": true,
-}
+var crashSafePeers = map[string]bool{"stockade": true, "stockade-go": true, "pg-order": true, "pg-skip-locked": true, "redis-lua": true}
 
 // patternResult contains the correctness and the throughput of one reservation pattern.
 type patternResult struct {
@@ -32,16 +27,16 @@ type patternResult struct {
 	rates samples
 }
 
-// TestPatterns measures every reservation pattern, and prints the table of the performance page. It asserts correctness
+// comparePatterns measures every reservation pattern, and prints the table of the performance page. It asserts correctness
 // only for the patterns in crashSafePeers.
-func TestPatterns(t *testing.T) {
+func (b *benchmark) comparePatterns() {
 	var results []patternResult
 	for _, k := range Kinds() {
-		t.Run(k.Name, func(t *testing.T) {
+		b.Run(k.Name, func(t *testing.T) {
 			p := openPeer(t, k)
 			r := patternResult{Kind: k, crash: runCrashSale(t, p)}
 			if crashSafePeers[k.Name] && !r.crash.isCorrect() {
-				t.Errorf("got %+v, want %d stored orders, and no stranded, duplicated or lost units", r.crash, crashStock)
+				t.Errorf("%d orders were accepted with the result %v, want %d and no fault", r.crash.sold, r.crash, crashStock)
 			}
 			for range rounds {
 				r.rates = append(r.rates, measurePeerRate(t, p))
@@ -49,7 +44,7 @@ func TestPatterns(t *testing.T) {
 			results = append(results, r)
 		})
 	}
-	fmt.Printf("\n%d rounds, %v per measurement\n\n%s\n", rounds, measurementDuration, patternTable(results))
+	fmt.Printf("\n%s\n", patternTable(results))
 }
 
 // openPeer starts a peer and its servers.
@@ -110,25 +105,13 @@ func runCallers(t *testing.T, do func(caller int) error) {
 // patternTable formats the results as a Markdown table.
 func patternTable(results []patternResult) string {
 	var text strings.Builder
-	text.WriteString("| Pattern | Replicated | Abandoned requests | Orders accepted | Oversold | Stranded | Duplicated | Lost |")
-	text.WriteString(" Reservations/s | Relative to the first row |\n|---|---|---|---|---|---|---|---|---|---|\n")
+	text.WriteString("| Pattern | Replicated | Orders accepted | Result | Reservations/s |\n|---|---|---|---|---|\n")
 	for _, r := range results {
 		isReplicated := "No"
 		if r.servers&replicated != 0 {
 			isReplicated = "Yes"
 		}
-		duplicated, lost := "n/a", "n/a"
-		if r.crash.storesOrders {
-			duplicated, lost = strconv.Itoa(r.crash.duplicated), strconv.Itoa(r.crash.lost)
-		}
-		// The rounds of two patterns are unrelated, so each rate is divided by the first row's median.
-		var relative samples
-		for _, rate := range r.rates {
-			relative = append(relative, rate/results[0].rates.median())
-		}
-		fmt.Fprintf(&text, "| %s | %s | %d | %d | %d | %d | %s | %s | %v | %s |\n",
-			r.About, isReplicated, r.crash.killed, r.crash.sold, r.crash.oversold, r.crash.stranded, duplicated, lost,
-			r.rates, relative.format(relative.median()))
+		fmt.Fprintf(&text, "| %s | %s | %d | %v | %v |\n", r.About, isReplicated, r.crash.sold, r.crash, r.rates)
 	}
 	return text.String()
 }

@@ -29,7 +29,7 @@ type Peer interface {
 // StockState is the content of a peer's storage after a sale.
 type StockState struct {
 	Available int            // The available units.
-	Orders    map[string]int // The units of each order. It is nil if the peer stores no orders.
+	Orders    map[string]int // The units of each order.
 }
 
 // Kind describes a peer and the servers that it needs.
@@ -45,20 +45,11 @@ func Kinds() []Kind {
 	return []Kind{
 		{"stockade", "Stockade: plain HTTP", openStockade, stockadeCluster | replicated},
 		{"stockade-go", "Stockade: the Go client", openStockadeClient, stockadeCluster | replicated},
-		{"pg-update", "PostgreSQL: conditional `UPDATE`, without an order row", openPGUpdate, postgres},
 		{"pg-order", "PostgreSQL: conditional `UPDATE` and an order row", openPGOrder, postgres},
-		{"pg-cleanup", "PostgreSQL: order rows, and a job that releases expired reservations", openPGCleanUp, postgres},
-		{"pg-for-update", "PostgreSQL: `SELECT … FOR UPDATE` in a transaction", openPGForUpdate, postgres},
-		{"pg-skip-locked", "PostgreSQL: one row per unit, with `SKIP LOCKED`", openPGSkipLocked, postgres},
-		{"pg-skip-locked-standby", "PostgreSQL: one row per unit, with `SKIP LOCKED`", openPGSkipLocked, postgres | replicated},
+		{"pg-skip-locked", "PostgreSQL: one row per unit, with `SKIP LOCKED`", openPGSkipLocked, postgres | replicated},
 		{"redis-decr", "Redis: `DECR`, and `INCR` if the result is negative", openRedisDecr, redisServer},
 		{"redis-setnx", "Redis: `SET NX` of a flag for the order, then `DECR`", openRedisSetNX, redisServer},
-		{"redis-lock", "Redis: a lock around `GET` and `SET`", openRedisLock, redisServer},
 		{"redis-lua", "Redis: Lua script", openRedisLua, redisServer},
-		{"redis-lua-wait", "Redis: Lua script and `WAIT 1`", openRedisLuaWait, redisServer | replicated},
-		{"queue", "Redis stream, with one consumer that writes to PostgreSQL", openQueue, postgres | redisServer},
-		{"etcd-txn", "etcd: compare-and-swap transaction", openEtcd, etcd},
-		{"etcd-txn-three", "etcd: compare-and-swap transaction", openEtcd, etcd | replicated},
 	}
 }
 

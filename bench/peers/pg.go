@@ -3,10 +3,6 @@ package peers
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strconv"
-	"sync"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
@@ -57,7 +53,7 @@ func (p *pgBase) ReadState(ctx context.Context) (c StockState, err error) {
 	if err := p.db.QueryRow(ctx, `SELECT available FROM stock`).Scan(&c.Available); err != nil {
 		return c, err
 	}
-	c.Orders, err = p.queryOrders(ctx, `SELECT key FROM orders WHERE status <> 'expired'`)
+	c.Orders, err = p.queryOrders(ctx, `SELECT key FROM orders`)
 	return c, err
 }
 
@@ -78,33 +74,6 @@ func (p *pgBase) queryOrders(ctx context.Context, query string) (map[string]int,
 func isUniqueViolation(err error) bool {
 	var e *pgconn.PgError
 	return errors.As(err, &e) && e.Code == "23505"
-}
-
-// pgUpdate reserves with a conditional UPDATE, and stores no order.
-type pgUpdate struct{ *pgBase }
-
-func openPGUpdate(ctx context.Context, s *Servers) (Peer, error) {
-	p, err := openPG(ctx, s)
-	return &pgUpdate{p}, err
-}
-
-// Reserve implements Peer.
-func (p *pgUpdate) Reserve(ctx context.Context, _ string) (Outcome, error) {
-	tag, err := p.db.Exec(ctx, `UPDATE stock SET available = available - 1 WHERE sku = 's' AND available >= 1`)
-	if err != nil {
-		return 0, err
-	}
-	if tag.RowsAffected() == 0 {
-		return SoldOut, nil
-	}
-	return Sold, nil
-}
-
-// ReadState implements Peer. Orders are not recorded.
-func (p *pgUpdate) ReadState(ctx context.Context) (StockState, error) {
-	c, err := p.pgBase.ReadState(ctx)
-	c.Orders = nil
-	return c, err
 }
 
 // pgOrder takes a unit and writes the order in one statement.
@@ -155,41 +124,6 @@ func (p *pgBase) outcomeWhenOutOfStock(ctx context.Context, order, countSQL stri
 	return SoldOut, nil
 }
 
-// pgForUpdate locks the stock row with SELECT FOR UPDATE, and then writes the stock and the order.
-type pgForUpdate struct{ *pgBase }
-
-func openPGForUpdate(ctx context.Context, s *Servers) (Peer, error) {
-	p, err := openPG(ctx, s)
-	return &pgForUpdate{p}, err
-}
-
-var errSoldOut = errors.New("sold out")
-
-// Reserve implements Peer.
-func (p *pgForUpdate) Reserve(ctx context.Context, order string) (Outcome, error) {
-	err := pgx.BeginFunc(ctx, p.db, func(tx pgx.Tx) error {
-		var available int
-		if err := tx.QueryRow(ctx, `SELECT available FROM stock WHERE sku = 's' FOR UPDATE`).Scan(&available); err != nil {
-			return err
-		}
-		if available < 1 {
-			return errSoldOut
-		}
-		if _, err := tx.Exec(ctx, `UPDATE stock SET available = available - 1 WHERE sku = 's'`); err != nil {
-			return err
-		}
-		_, err := tx.Exec(ctx, `INSERT INTO orders (key, status, expires) VALUES ($1, 'held', now() + interval '10 minutes')`, order)
-		return err
-	})
-	switch {
-	case err == nil, isUniqueViolation(err):
-		return Sold, nil
-	case errors.Is(err, errSoldOut):
-		return p.outcomeWhenOutOfStock(ctx, order, countOrderSQL)
-	}
-	return 0, err
-}
-
 // pgSkipLocked has a row for each unit, and takes one with FOR UPDATE SKIP LOCKED.
 type pgSkipLocked struct{ *pgBase }
 
@@ -221,48 +155,4 @@ func (p *pgSkipLocked) ReadState(ctx context.Context) (c StockState, err error) 
 	}
 	c.Orders, err = p.queryOrders(ctx, `SELECT key FROM units WHERE key IS NOT NULL`)
 	return c, err
-}
-
-// pgCleanUp is like pgOrder, but has a background job that marks expired reservations and releases their units.
-type pgCleanUp struct {
-	*pgOrder
-	once sync.Once
-	ctx  context.Context
-}
-
-// cleanUpInterval is the interval of the expiry job, and therefore how late a reservation may be released.
-const cleanUpInterval = time.Second
-
-func openPGCleanUp(ctx context.Context, s *Servers) (Peer, error) {
-	p, err := openPG(ctx, s)
-	return &pgCleanUp{pgOrder: &pgOrder{p}, ctx: ctx}, err
-}
-
-// Reserve implements Peer.
-func (p *pgCleanUp) Reserve(ctx context.Context, order string) (Outcome, error) {
-	p.once.Do(func() { go p.runExpiryJob() })
-	return p.pgOrder.Reserve(ctx, order)
-}
-
-func (p *pgCleanUp) runExpiryJob() {
-	tick := time.NewTicker(cleanUpInterval)
-	defer tick.Stop()
-	for p.ctx.Err() == nil {
-		_, _ = p.db.Exec(p.ctx, `
-WITH ended AS (UPDATE orders SET status = 'expired' WHERE status = 'held' AND expires < now() RETURNING 1)
-UPDATE stock SET available = available + (SELECT count(*) FROM ended) WHERE sku = 's' AND EXISTS (SELECT 1 FROM ended)`) // The next run retries after an error.
-		select {
-		case <-tick.C:
-		case <-p.ctx.Done():
-		}
-	}
-}
-
-// parseCount parses a number of units from a server's response.
-func parseCount(text string) (int, error) {
-	n, err := strconv.Atoi(text)
-	if err != nil {
-		return 0, fmt.Errorf("%w: %q", errUnexpectedResponse, text)
-	}
-	return n, nil
 }

@@ -3,9 +3,6 @@ package peers
 import (
 	"context"
 	"errors"
-	"fmt"
-	"math/rand/v2"
-	"sync"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -39,11 +36,7 @@ func (p *redisBase) ResetStock(ctx context.Context, units int) error {
 
 // ReadState implements Peer. Each order is stored as one Redis key.
 func (p *redisBase) ReadState(ctx context.Context) (c StockState, err error) {
-	text, err := p.db.Get(ctx, "stock").Result()
-	if err != nil {
-		return c, err
-	}
-	c.Available, err = parseCount(text)
+	c.Available, err = p.db.Get(ctx, "stock").Int()
 	if err != nil {
 		return c, err
 	}
@@ -73,18 +66,10 @@ func (p *redisDecr) Reserve(ctx context.Context, order string) (Outcome, error) 
 }
 
 // redisLua reserves atomically with one Lua script.
-type redisLua struct {
-	*redisBase
-	replicas int // The number of replicas that must acknowledge a write.
-}
+type redisLua struct{ *redisBase }
 
 func openRedisLua(ctx context.Context, s *Servers) (Peer, error) {
-	p := &redisLua{redisBase: openRedis(s)}
-	return p, reserveScript.Load(ctx, p.db).Err()
-}
-
-func openRedisLuaWait(ctx context.Context, s *Servers) (Peer, error) {
-	p := &redisLua{redisBase: openRedis(s), replicas: 1}
+	p := &redisLua{openRedis(s)}
 	return p, reserveScript.Load(ctx, p.db).Err()
 }
 
@@ -114,18 +99,9 @@ end
 redis.call('INCR', 'sold')
 return 1`)
 
-// Reserve implements Peer. A retry of an order that already has its unit also waits for the replicas, because the
-// first attempt may have been killed before its own WAIT.
+// Reserve implements Peer.
 func (p *redisLua) Reserve(ctx context.Context, order string) (Outcome, error) {
-	pipe := p.db.Pipeline() // WAIT covers earlier writes on the same connection
-	unit := reserveScript.EvalSha(ctx, pipe, nil, order, time.Now().UnixMilli())
-	if p.replicas > 0 {
-		pipe.Do(ctx, "WAIT", p.replicas, 0)
-	}
-	if _, err := pipe.Exec(ctx); err != nil {
-		return 0, err
-	}
-	if n, err := unit.Int(); err != nil || n < 0 {
+	if n, err := reserveScript.EvalSha(ctx, p.db, nil, order, time.Now().UnixMilli()).Int(); err != nil || n < 0 {
 		return SoldOut, err
 	}
 	return Sold, nil
@@ -152,165 +128,4 @@ func (p *redisSetNX) Reserve(ctx context.Context, order string) (Outcome, error)
 		return SoldOut, errors.Join(p.db.Incr(ctx, "stock").Err(), p.db.Del(ctx, "order:"+order).Err())
 	}
 	return Sold, nil
-}
-
-// redisLock reads and writes the stock while it holds a lock in Redis.
-type redisLock struct{ *redisBase }
-
-func openRedisLock(_ context.Context, s *Servers) (Peer, error) { return &redisLock{openRedis(s)}, nil }
-
-const (
-	lockTTL        = 500 * time.Millisecond
-	lockMaxRetries = 200
-)
-
-// unlockScript releases the lock if the caller still owns it.
-var unlockScript = redis.NewScript(`if redis.call('GET', 'lock') == ARGV[1] then return redis.call('DEL', 'lock') end return 0`)
-
-// Reserve implements Peer.
-func (p *redisLock) Reserve(ctx context.Context, order string) (Outcome, error) {
-	token := fmt.Sprint(rand.Uint64())
-	for try := 0; ; try++ {
-		got, err := p.db.SetNX(ctx, "lock", token, lockTTL).Result()
-		if err != nil {
-			return 0, err
-		}
-		if got {
-			break
-		}
-		if try == lockMaxRetries {
-			return Busy, nil
-		}
-		select {
-		case <-time.After(rand.N(5 * time.Millisecond)):
-		case <-ctx.Done():
-			return 0, ctx.Err()
-		}
-	}
-	o, err := p.reserveWhileLocked(ctx, order)
-	return o, errors.Join(err, unlockScript.Run(ctx, p.db, nil, token).Err())
-}
-
-func (p *redisLock) reserveWhileLocked(ctx context.Context, order string) (Outcome, error) {
-	if n, err := p.db.Exists(ctx, "order:"+order).Result(); err != nil || n > 0 {
-		return Sold, err
-	}
-	text, err := p.db.Get(ctx, "stock").Result()
-	if err != nil {
-		return 0, err
-	}
-	available, err := parseCount(text)
-	if err != nil || available < 1 {
-		return SoldOut, err
-	}
-	if err := p.db.Set(ctx, "stock", available-1, 0).Err(); err != nil {
-		return 0, err
-	}
-	return Sold, p.db.Set(ctx, "order:"+order, 1, 0).Err()
-}
-
-// queuePeer adds orders to a Redis stream, from which a single consumer writes them to PostgreSQL.
-type queuePeer struct {
-	*redisBase
-	store *pgBase
-	once  sync.Once
-	ctx   context.Context
-}
-
-func openQueue(ctx context.Context, s *Servers) (Peer, error) {
-	store, err := openPG(ctx, s)
-	return &queuePeer{redisBase: openRedis(s), store: store, ctx: ctx}, err
-}
-
-// ResetStock implements Peer.
-func (p *queuePeer) ResetStock(ctx context.Context, units int) error {
-	return errors.Join(p.redisBase.ResetStock(ctx, 0), p.store.ResetStock(ctx, units))
-}
-
-// ReadState implements Peer.
-func (p *queuePeer) ReadState(ctx context.Context) (StockState, error) { return p.store.ReadState(ctx) }
-
-// queueBatchSize is the maximum number of orders that the consumer writes in one transaction.
-const queueBatchSize = 256
-
-// Reserve implements Peer. It adds the order to the stream, and waits for the response on a Redis list for that
-// order.
-func (p *queuePeer) Reserve(ctx context.Context, order string) (Outcome, error) {
-	p.once.Do(func() { go p.consume() })
-	if err := p.db.XAdd(ctx, &redis.XAddArgs{Stream: "queue", Values: []string{"order", order}}).Err(); err != nil {
-		return 0, err
-	}
-	got, err := p.db.BLPop(ctx, 5*time.Second, "answer:"+order).Result()
-	switch {
-	case errors.Is(err, redis.Nil):
-		return Busy, nil
-	case err != nil:
-		return 0, err
-	case len(got) == 2 && got[1] == "sold":
-		return Sold, nil
-	}
-	return SoldOut, nil
-}
-
-// consume processes the stream in order until the peer is closed.
-func (p *queuePeer) consume() {
-	for last := "0"; p.ctx.Err() == nil; {
-		args := &redis.XReadArgs{Streams: []string{"queue", last}, Count: queueBatchSize, Block: time.Second}
-		got, err := p.db.XRead(p.ctx, args).Result()
-		if err != nil || len(got) == 0 {
-			continue // the stream is empty or does not exist yet
-		}
-		for {
-			if responses, err := p.writeOrders(got[0].Messages); err == nil {
-				p.sendResponses(responses)
-				break
-			} else if p.ctx.Err() != nil {
-				return
-			}
-		}
-		last = got[0].Messages[len(got[0].Messages)-1].ID
-	}
-}
-
-// writeOrders writes a batch of orders in one transaction, and returns the response to each order.
-func (p *queuePeer) writeOrders(messages []redis.XMessage) (map[string]string, error) {
-	responses := make(map[string]string)
-	tx, err := p.store.db.Begin(p.ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = tx.Rollback(p.ctx) }() // does nothing after a commit
-	for _, m := range messages {
-		order := fmt.Sprint(m.Values["order"])
-		tag, err := tx.Exec(p.ctx, `
-WITH new AS (INSERT INTO orders (key, status, expires) SELECT $1, 'held', now() + interval '10 minutes'
-  WHERE (SELECT available FROM stock WHERE sku = 's') >= 1 ON CONFLICT DO NOTHING RETURNING 1)
-UPDATE stock SET available = available - 1 WHERE sku = 's' AND EXISTS (SELECT 1 FROM new)`, order)
-		if err != nil {
-			return nil, err
-		}
-		responses[order] = "sold"
-		if tag.RowsAffected() > 0 {
-			continue
-		}
-		var n int
-		if err := tx.QueryRow(p.ctx, `SELECT count(*) FROM orders WHERE key = $1`, order).Scan(&n); err != nil {
-			return nil, err
-		}
-		if n == 0 {
-			responses[order] = "sold out"
-		}
-	}
-	return responses, tx.Commit(p.ctx)
-}
-
-// sendResponses sends the responses to the waiting clients. A response that is not read expires after a minute.
-func (p *queuePeer) sendResponses(responses map[string]string) {
-	_, _ = p.db.Pipelined(p.ctx, func(pipe redis.Pipeliner) error { // A client that gets no response retries.
-		for order, response := range responses {
-			pipe.RPush(p.ctx, "answer:"+order, response)
-			pipe.Expire(p.ctx, "answer:"+order, time.Minute)
-		}
-		return nil
-	})
 }

@@ -11,32 +11,24 @@ import (
 
 // requestTemplate is the text of a request with placeholders, and the parser for its response.
 type requestTemplate struct {
-	text          string    // The request, with keyPlaceholder and skuPlaceholder.
-	keyOffsets    []int     // The offset of each keyPlaceholder.
-	skuOffsets    []int     // The offset of each skuPlaceholder.
-	pick          skuPicker // Chooses the SKUs, if the request has SKU placeholders.
+	text          string // The request, with keyPlaceholder.
+	keyOffsets    []int  // The offset of each keyPlaceholder.
 	parseResponse responseParser
 }
 
 // responseParser reports whether a response is complete, and whether the reservation succeeded.
 type responseParser func(response []byte) (done, accepted bool)
 
-// keyPlaceholder stands for a unique idempotency key, and skuPlaceholder for the number of a SKU in a catalog. Each
-// is as long as the digits that replace it.
-const (
-	keyPlaceholder = "<order in 19 digits"
-	skuPlaceholder = "<5 d>"
-)
+// keyPlaceholder stands for a unique idempotency key. It is as long as the digits that replace it.
+const keyPlaceholder = "<order in 19 digits"
 
 func newRequestTemplate(text string, r responseParser) requestTemplate {
-	return requestTemplate{text: text, keyOffsets: offsetsOf(text, keyPlaceholder), skuOffsets: offsetsOf(text, skuPlaceholder), parseResponse: r}
+	return requestTemplate{text: text, keyOffsets: offsetsOf(text, keyPlaceholder), parseResponse: r}
 }
 
 // withHeader returns a copy of an HTTP request template that has one more header line.
 func (p requestTemplate) withHeader(line string) requestTemplate {
-	extended := newRequestTemplate(strings.Replace(p.text, "\r\n\r\n", "\r\n"+line+"\r\n\r\n", 1), p.parseResponse)
-	extended.pick = p.pick
-	return extended
+	return newRequestTemplate(strings.Replace(p.text, "\r\n\r\n", "\r\n"+line+"\r\n\r\n", 1), p.parseResponse)
 }
 
 // offsetsOf returns the offsets of all occurrences of a placeholder in text.
@@ -57,13 +49,6 @@ func (p *requestTemplate) render(b []byte, n int64) []byte {
 	b = append(b[:0], p.text...)
 	for i, at := range p.keyOffsets {
 		strconv.AppendInt(b[:at], n+int64(i), 10)
-	}
-	for line, at := range p.skuOffsets {
-		sku := p.pick(line, len(p.skuOffsets))
-		for digit := at + len(skuPlaceholder) - 1; digit >= at; digit-- {
-			b[digit] = '0' + byte(sku%10)
-			sku /= 10
-		}
 	}
 	return b
 }

@@ -21,7 +21,6 @@ const nodesPerShard = 3
 type layout struct {
 	machines, shards int
 	isBefore         bool // If true, the cluster runs the BEFORE build.
-	sparesNodes      bool // If true, only the standalone routers get requests.
 }
 
 func (l layout) nodes() int { return nodesPerShard * l.shards }
@@ -92,10 +91,10 @@ func (c *simulatedCluster) start(ctx context.Context, program string) error {
 }
 
 // createStock creates the SKUs that the traffic needs.
-func (c *simulatedCluster) createStock(ctx context.Context, w traffic) {
+func (c *cluster) createStock(ctx context.Context, w traffic) {
 	c.mustCreateSKU("gone", 1) // flushSalesHistory needs this SKU.
 	for _, stock := range w.stock {
-		c.restock(stock)
+		c.createCatalog(stock)
 	}
 	if !slices.Contains(w.stock, soldOutSKUs) {
 		return
@@ -144,12 +143,8 @@ func (c *simulatedCluster) liftCPULimit() { c.setQuota(noQuota, cpuPeriod) }
 // warmUp starts the load generator, and sends requests to all machines that can get any. It leaves the load paused, and the CPU limit lifted.
 func (c *simulatedCluster) warmUp(ctx context.Context, part string, generatorCore int) {
 	addrs := slices.Concat(c.StockadeAddrs, c.routerAddrs)
-	adminURLs := c.StockadeAdminURLs
-	if c.sparesNodes {
-		addrs, adminURLs = addrs[c.nodes():], adminURLs[c.nodes():]
-	}
 	var err error
-	c.balancer, err = startBalancer(part, addrs, adminURLs)
+	c.balancer, err = startBalancer(part, addrs, c.StockadeAdminURLs)
 	c.must(err)
 	c.Cleanup(c.balancer.close)
 	c.must(c.balancer.sendTo(nil)) // The generator responds once it is connected.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
@@ -12,53 +11,16 @@ import (
 	"time"
 )
 
-// These constants are the size of the ordinary catalog, and the units of each of its SKUs.
-const (
-	catalogSKUs        = 20_000
-	catalogUnitsPerSKU = 30
-)
-
-// catalog describes a set of SKUs, their stock at the start of a run, and their popularity.
+// catalog describes a set of SKUs, and their stock at the start of a run.
 type catalog struct {
 	prefix string
 	skus   int
 	units  func(sku int) int
-	pick   skuPicker
 }
 
-// skuPicker returns the number of a random SKU for one line of a request.
-type skuPicker func(line, lines int) int
-
-var (
-	ordinaryCatalog = uniformCatalog("c-", catalogSKUs, catalogUnitsPerSKU)
-	zipfCatalog     = newZipfCatalog()
-)
-
-// uniformCatalog returns a catalog whose SKUs have the same stock and are equally popular.
+// uniformCatalog returns a catalog whose SKUs have the same stock.
 func uniformCatalog(prefix string, skus, units int) *catalog {
-	return &catalog{
-		prefix: prefix,
-		skus:   skus,
-		units:  func(int) int { return units },
-		pick: func(line, lines int) int {
-			// Each line chooses from its own range, so that no cart contains a SKU twice.
-			size := skus / lines
-			return line*size + rand.IntN(size)
-		},
-	}
-}
-
-// newZipfCatalog returns a catalog in which the SKU of rank n is requested in proportion to 1/n. The stock follows
-// the popularity, within bounds. The catalog is only for requests with one line.
-func newZipfCatalog() *catalog {
-	const minUnits, maxUnits = 5, 5000
-	pick := zipfPicker(catalogSKUs, rand.Float64)
-	return &catalog{
-		prefix: "z-",
-		skus:   catalogSKUs,
-		units:  func(sku int) int { return min(maxUnits, minUnits*catalogSKUs/(sku+1)) },
-		pick:   func(int, int) int { return pick() },
-	}
+	return &catalog{prefix: prefix, skus: skus, units: func(int) int { return units }}
 }
 
 // zipfPicker returns a function that picks the SKU of rank n in proportion to 1/n. random returns values in [0, 1).
@@ -77,52 +39,17 @@ func zipfPicker(skus int, random func() float64) func() int {
 
 func (c *catalog) skuName(sku int) string { return fmt.Sprintf("%s%05d", c.prefix, sku) }
 
-// reserveTemplate returns a request for one unit each of the given number of random SKUs.
-func (c *catalog) reserveTemplate(lines int) requestTemplate {
-	fields := `"sku":"` + c.prefix + skuPlaceholder + `","quantity":1`
-	if lines > 1 {
-		fields = `"lines":[` + strings.Join(slices.Repeat([]string{"{" + fields + "}"}, lines), ",") + "]"
-	}
-	p := reserveRequestTemplate("{" + fields + `,"ttl_seconds":3600}`)
-	p.pick = c.pick
-	return p
-}
-
-// restockClusters gives each cluster the catalog's full stock, and waits until the clusters are quiet.
-func restockClusters(stock *catalog, clusters ...*cluster) {
-	for _, c := range clusters {
-		c.restock(stock)
-	}
-	for _, c := range clusters {
-		c.awaitQuiet()
-	}
-}
-
 // rowsPerImport is the number of SKUs in one import request.
 const rowsPerImport = 5000
 
-// restock creates the catalog's SKUs. If they exist, it restocks each SKU with the units that earlier runs reserved.
-func (c *cluster) restock(stock *catalog) {
+// createCatalog creates the SKUs of a catalog.
+func (c *cluster) createCatalog(stock *catalog) {
 	c.Helper()
-	levels, err := c.stockLevels(c.Context(), stock.prefix)
-	c.must(err)
-	available := make(map[string]int)
-	for _, level := range levels {
-		available[level.SKU] = level.Available
-	}
 	var rows []string
 	for sku := range stock.skus {
-		name := stock.skuName(sku)
-		if missing := stock.units(sku) - available[name]; missing > 0 {
-			rows = append(rows, fmt.Sprintf(`{"sku":%q,"on_hand":%d}`+"\n", name, missing))
-		}
+		rows = append(rows, fmt.Sprintf(`{"sku":%q,"on_hand":%d}`+"\n", stock.skuName(sku), stock.units(sku)))
 	}
-	path := "/v1/skus/import"
-	outcome := `"outcome":"created"`
-	if len(levels) > 0 {
-		path += fmt.Sprint("?delivery=bench-", time.Now().UnixNano())
-		outcome = `"outcome":"changed"`
-	}
+	const path, outcome = "/v1/skus/import", `"outcome":"created"`
 	for chunk := range slices.Chunk(rows, rowsPerImport) {
 		status, body, err := sendHTTP(c.Context(), c.adminClient(), http.MethodPost, c.StockadeAdminURLs[0]+path, "",
 			strings.Join(chunk, ""))

@@ -28,7 +28,7 @@ func (t *resultTable) record(v float64, format string, args ...any) {
 // String formats the rows as a Markdown table.
 func (t *resultTable) String() string {
 	var text strings.Builder
-	text.WriteString("| measurement | median (min–max) |\n|---|---|\n")
+	text.WriteString("| Measurement | Result |\n|---|---|\n")
 	for _, r := range t.rows {
 		fmt.Fprintf(&text, "| %s | %s |\n", r.name, r.values)
 	}

@@ -34,7 +34,7 @@ type traffic struct {
 	roundTime time.Duration
 }
 
-// trafficByName contains the traffic of each measurement of make growth.
+// trafficByName contains the traffic of each measurement of make bench.
 var trafficByName = map[string]traffic{
 	"mix": {
 		percents: map[requestKind]int{
@@ -47,16 +47,6 @@ var trafficByName = map[string]traffic{
 	"checkouts": {
 		percents:  map[requestKind]int{reserveInStock: 50, confirmReservation: 50},
 		stock:     []*catalog{hotSKUs, shopCatalog},
-		roundTime: time.Second,
-	},
-	"views": {
-		percents:  map[requestKind]int{viewCatalog: 100},
-		stock:     []*catalog{shopCatalog},
-		roundTime: time.Second,
-	},
-	"rejections": {
-		percents:  map[requestKind]int{reserveSoldOut: 100},
-		stock:     []*catalog{soldOutSKUs},
 		roundTime: time.Second,
 	},
 	"few": {

@@ -56,14 +56,14 @@ func (b *benchmark) checkSalesOnShards(ctx context.Context, program string, shar
 	defer clients.close()
 
 	warmUp := warmUpSale.scaledBy(shards).generate()
-	c.restock(warmUp.stock)
+	c.createCatalog(warmUp.stock)
 	_, err := clients.buy(ctx, warmUp)
 	b.must(err)
 
 	var sales []*wholeSale
 	for _, plan := range plans {
 		s := plan.scaledBy(shards).generate()
-		c.restock(s.stock)
+		c.createCatalog(s.stock)
 		sales = append(sales, s)
 	}
 	c.awaitStableLeaders()

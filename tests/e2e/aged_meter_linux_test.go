@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	agedTableHeading = "step               seconds  checkouts  failed  longest pause  snapshots sent  peak live heap   peak RSS"
-	agedTableRow     = "%-18s %7.1f %10d %7d %11d ms %15d %11d MiB %6d MiB\n"
+	agedTableHeading = "| Step | Duration | Failed checkouts | Longest pause in sales | Snapshots sent | Peak live heap | Peak RSS |\n" +
+		"|---|---|---|---|---|---|---|"
+	agedTableRow = "| `%s` | %.1f s | %d of %d | %d ms | %d | %d MiB | %d MiB |\n"
 
 	snapshotsSentMetric = "stockade_snapshots_sent_total"
 	collectGarbagePath  = "/debug/pprof/heap?gc=1"
@@ -69,7 +70,7 @@ func (c *agedCluster) report(t *testing.T, step string, took time.Duration, sale
 			t.Errorf("%s: %d snapshots were sent by %s, want at most 1", step, count, route)
 		}
 	}
-	fmt.Fprintf(t.Output(), agedTableRow, step, took.Seconds(), sales.succeeded+sales.failed, sales.failed,
+	fmt.Fprintf(t.Output(), agedTableRow, step, took.Seconds(), sales.failed, sales.succeeded+sales.failed,
 		sales.longestPause.Milliseconds(), sent, peakHeap>>20, m.peakRSS>>20)
 	sales.expectNoFailures(t, "checkouts during "+step)
 	// The client's retries can hide a short stop of sales.

@@ -252,23 +252,23 @@ func failoverTable(sold []purchase, kills []leaderKill) string {
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d kills of a leader at %d requests/s\n", len(kills), failoverRate)
-	fmt.Fprintf(&b, "%-58s %6s %8s %8s %8s %8s\n", "", "count", "min", "median", "p99", "max")
+	b.WriteString("| Measurement | Count | Minimum | Median | p99 | Maximum |\n|---|---|---|---|---|---|\n")
 	for _, row := range []struct {
 		name   string
 		values []float64
 	}{
-		{"until the next success on a shard of the killed node, s", outages},
-		{"sold by the other shards, after to before", others},
-		{"latency with all nodes, s", allAlive},
-		{"latency with one node dead, s", oneDead},
+		{"Time until the next success on a shard of the killed node, s", outages},
+		{"Sales of the other shards, after the kill ÷ before", others},
+		{"Latency with all nodes, s", allAlive},
+		{"Latency with one node down, s", oneDead},
 	} {
 		v := row.values
 		slices.Sort(v)
 		if len(v) == 0 {
-			fmt.Fprintf(&b, "%-58s %6d\n", row.name, 0)
+			fmt.Fprintf(&b, "| %s | 0 | | | | |\n", row.name)
 			continue
 		}
-		fmt.Fprintf(&b, "%-58s %6d %8.4f %8.4f %8.4f %8.4f\n", row.name, len(v), v[0], v[len(v)/2], v[len(v)*99/100], v[len(v)-1])
+		fmt.Fprintf(&b, "| %s | %d | %.4f | %.4f | %.4f | %.4f |\n", row.name, len(v), v[0], v[len(v)/2], v[len(v)*99/100], v[len(v)-1])
 	}
 	return b.String()
 }

@@ -16,7 +16,7 @@ func init() { mapSlowClock(os.Getenv("SLOW_CLOCK_FILE")) }
 func mapSlowClock(path string) {
 	file, err := os.Open(path)
 	if err != nil {
-		panic("this build is only for make growth, which sets SLOW_CLOCK_FILE: " + err.Error())
+		panic("this build is only for make bench, which sets SLOW_CLOCK_FILE: " + err.Error())
 	}
 	defer file.Close()
 	size := int(unsafe.Sizeof(runtime.SlowClockSchedule{}))

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,33 +12,8 @@ import (
 // hotUnits is more stock than any benchmark reserves.
 const hotUnits = 1_000_000_000
 
-// compareHotSKU compares every build with Redis and Valkey, with and without TLS. Each cluster is measured
-// through a follower and through its leader.
-func (b *benchmark) compareHotSKU() {
-	clusters := b.clusterPairs()
-	peers := map[transport][]*system{withTLS: b.peerSystems(withTLS), withoutTLS: b.peerSystems(withoutTLS)}
-	stop := b.startAll(slices.Concat(clusters.systems(), peers[withTLS], peers[withoutTLS])...)
-	defer stop()
-	leaders := clusters.viaLeaders()
-	systems := slices.Concat(clusters.systems(), leaders.systems(), peers[withTLS], peers[withoutTLS])
-	b.warmUpAll(systems...)
-	for _, n := range connectionCounts {
-		results := b.measureThroughputs(n, systems)
-		for _, transportKind := range transports {
-			faster := max(results[peers[transportKind][0]].rate(), results[peers[transportKind][1]].rate())
-			for _, pair := range slices.Concat(clusters, leaders) {
-				ours := pair[transportKind]
-				b.record(results[ours].rate()/faster,
-					"%s ÷ the faster of Redis and Valkey %s, %d connections", ours.name, transportKind, n)
-			}
-		}
-		b.recordClusterRatios(n, clusters, results)
-		b.recordThroughputs(n, systems, results)
-	}
-}
-
-// TestTLS is a short version of the part "hot" for use while tuning. It has no peers, and uses the same clusters
-// for all rounds. If PEERS_PROFILE names a directory, it also writes CPU profiles there.
+// TestTLS compares every build with and without TLS, for use while tuning. It uses the same clusters for all rounds. If
+// PEERS_PROFILE names a directory, it also writes CPU profiles there.
 func TestTLS(t *testing.T) {
 	b := newBenchmark(t)
 	clusters := b.clusterPairs()
@@ -76,18 +50,6 @@ func (b *benchmark) clusterPairs() clusterPairs {
 		})
 	}
 	return pairs
-}
-
-// viaLeaders returns views of the running clusters that send their requests to the leaders.
-func (pairs clusterPairs) viaLeaders() clusterPairs {
-	var views clusterPairs
-	for _, pair := range pairs {
-		views = append(views, map[transport]*system{
-			withTLS:    pair[withTLS].viaLeader(),
-			withoutTLS: pair[withoutTLS].viaLeader(),
-		})
-	}
-	return views
 }
 
 func (pairs clusterPairs) systems() []*system {

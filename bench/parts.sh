@@ -1,0 +1,114 @@
+#!/usr/bin/env bash
+# Runs parts of make bench one at a time, and continues after a failure. bench/README.md describes the parts.
+#
+# Usage: parts.sh [PART[/CASE]...]
+#
+# The results are stored per commit. Each part has a log, and a Markdown file with its duration and its tables. The
+# report joins those files, so it includes the parts that earlier calls ran on the same commit.
+set -uo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
+
+published_parts=(clients latency patterns overload failover growth cpu memory aged)
+other_parts=(crowds shards builds sales long)
+
+# A setting that is meant for the compiler must not reach the measured servers.
+unset GOGC GOMEMLIMIT
+
+# run_test TEST PART [PEER...] installs the peers, and runs a part of a test in bench/peers.
+run_test() {
+  local test=$1 name=${2%%/*} cases=${2#"${2%%/*}"}
+  shift 2
+  [ $# = 0 ] || bench/peers/install.sh "$@" || return
+  "${GO:-go}" -C bench/peers test -vet=off -timeout 3h -count 1 -v -run "^$test\$/^$name\$$cases" .
+}
+
+# list_client_libraries PART prints the Redis libraries that the selected languages need.
+list_client_libraries() {
+  case $1 in
+    clients/go*) ;;
+    clients/node*) echo ioredis ;;
+    clients/asyncio* | clients/threads*) echo redis-py ;;
+    clients/php*) echo phpredis ;;
+    *) echo ioredis redis-py phpredis ;;
+  esac
+}
+
+run_part() {
+  local libraries
+  case ${1%%/*} in
+    clients)
+      read -r -a libraries <<<"redis $(list_client_libraries "$1")"
+      run_test TestParts "$1" "${libraries[@]}"
+      ;;
+    latency | tail | sustained) run_test TestParts "$1" redis ;;
+    patterns) run_test TestParts "$1" redis postgresql ;;
+    crowds) run_test TestParts "$1" haproxy ;;
+    overload | cpu | memory) run_test TestParts "$1" ;;
+    growth | shards | builds | sales | long) run_test TestSimulatedMachines "$1" ;;
+    failover) make --no-print-directory failover KILLS="${KILLS:-5}" ;;
+    aged) make --no-print-directory aged ;;
+  esac
+}
+
+# print_tables LOG prints the Markdown tables of a log. Other output may come between the rows of a table.
+print_tables() {
+  awk '
+    sub(/^ *\|/, "|") {
+      if (/^\|---/) print ""
+      if (previous != "") print previous
+      previous = $0
+    }
+    END { if (previous != "") print previous }
+  ' "$1"
+}
+
+# measure PART runs a part, and saves its log and its section of the report. It succeeds if the part passed.
+measure() {
+  local part=$1 file=$results/${1//\//-} start=$SECONDS status=0 outcome=Passed duration
+  run_part "$part" 2>&1 </dev/null | tee "$file.log" || status=1
+  [ $status = 0 ] || outcome="**Failed, so the figures are not valid.** See $file.log. Ended"
+  duration=$((SECONDS - start))
+  {
+    echo "## $part"
+    echo
+    echo "$outcome after $((duration / 60)) min $((duration % 60)) s."
+    echo "Command: \`make bench PART=$part${PEERS_ROUNDS:+ ROUNDS=$PEERS_ROUNDS}${PEERS_SECONDS:+ SECONDS=$PEERS_SECONDS}\`"
+    print_tables "$file.log"
+    echo
+  } >"$file.part.md"
+  return $status
+}
+
+print_machine() {
+  local processor memory
+  processor=$(awk -F ': ' '/^model name/ { print $2; exit }' /proc/cpuinfo)
+  memory=$(awk '/^MemTotal/ { printf "%.0f", $2 / 1024 / 1024 }' /proc/meminfo)
+  echo "Commit $commit with $("${GO:-go}" env GOVERSION), on ${processor:-$(uname -m)} with $(nproc) cores, $memory GiB of memory and $(uname -sr)."
+}
+
+parts=("$@")
+[ $# != 0 ] || parts=("${published_parts[@]}")
+for part in "${parts[@]}"; do
+  if [[ " ${published_parts[*]} ${other_parts[*]} " != *" ${part%%/*} "* ]]; then
+    echo "Unknown part \"$part\". Choose from: ${published_parts[*]} ${other_parts[*]}" >&2
+    exit 2
+  fi
+done
+
+commit=$(git rev-parse --short=8 HEAD) || exit
+[ -z "$(git status --porcelain)" ] || commit=$commit-modified
+results=bin/bench/$commit
+mkdir -p "$results" || exit
+
+print_machine
+failed=()
+for part in "${parts[@]}"; do
+  echo "$(date +%H:%M) Running the part $part"
+  measure "$part" || failed+=("$part")
+  { print_machine; echo; cat "$results"/*.part.md; } >"$results/report.md"
+done
+
+echo
+cat "$results/report.md"
+echo "This report is in $results/report.md."
+[ ${#failed[@]} = 0 ] || { echo "These parts failed: ${failed[*]}" >&2; exit 1; }
