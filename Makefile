@@ -126,7 +126,7 @@ GO_UNLINTED = \
 		drivers/go/fastcgi drivers/go/main drivers/go/redis internal/socket/socket peer pg redis servers \
 		stockade) \
 	$(patsubst %,bench/peers/%_test.go,buyers cgroup checkouts client cloud driver languages \
-		latency memory overload requests sale stock systems table) \
+		memory overload requests sale stock systems table) \
 	$(patsubst %,tests/browser/%_test.go,bulk console drop export import keyboard messages report_loading reports roles \
 		selection stream warehouse) \
 	$(patsubst %,deploy/kubernetes/%_test.go,chart manifests render)

@@ -8,7 +8,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 
-published_parts=(clients latency patterns overload failover growth cpu memory aged)
+published_parts=(clients tail patterns overload failover growth cpu memory aged)
 other_parts=(crowds shards builds sales long)
 
 # A setting that is meant for the compiler must not reach the measured servers.
@@ -40,7 +40,7 @@ run_part() {
       read -r -a libraries <<<"redis $(list_client_libraries "$1")"
       run_test TestParts "$1" "${libraries[@]}"
       ;;
-    latency | tail | sustained) run_test TestParts "$1" redis ;;
+    tail | sustained) run_test TestParts "$1" redis ;;
     patterns) run_test TestParts "$1" redis postgresql ;;
     crowds) run_test TestParts "$1" haproxy ;;
     overload | cpu | memory) run_test TestParts "$1" ;;

@@ -40,7 +40,7 @@ func secondsFromEnv(name string, fallback time.Duration) time.Duration {
 func TestParts(t *testing.T) {
 	b := newBenchmark(t)
 	b.subtest("clients", (*benchmark).compareClients)
-	b.subtest("latency", withEachDelays((*benchmark).measureLatency))
+	b.subtest("tail", (*benchmark).measureTail)
 	b.subtest("patterns", (*benchmark).comparePatterns)
 	b.subtest("overload", func(b *benchmark) { b.measureOverload(publishedDropCases) })
 	b.subtest("crowds", func(b *benchmark) { b.measureOverload(otherDropCases) })

@@ -42,24 +42,30 @@ func (b *benchmark) record(value float64, format string, args ...any) {
 	b.resultTable.record(value, format, args...)
 }
 
-// measureDelays records the round trip and the fsync that running servers really get, including the overhead of
-// the simulation. It fails the test if cloud delays are selected but not in effect.
-func (b *benchmark) measureDelays(ours, peer *system) {
+// recordRoundTrip records the round trip that a running Redis server really gets, including the overhead of the
+// simulation. It fails the test if cloud delays are not in effect.
+func (b *benchmark) recordRoundTrip(peer *system) {
 	db := openRedis(peer.Servers).db
 	defer db.Close()
 	roundTrip := b.medianDuration(200, func() error { return db.Ping(b.Context()).Err() })
+	if roundTrip < cloudRoundTrip {
+		b.Errorf("a round trip took %v, want at least %v", roundTrip, cloudRoundTrip)
+	}
+	b.record(milliseconds(roundTrip), "round trip of a Redis PING, ms")
+}
 
+// recordFsync is like recordRoundTrip, but for the fsync of a running Stockade cluster.
+func (b *benchmark) recordFsync(ours *system) {
 	var status api.Cluster
 	b.must(ours.getAdmin(b.Context(), "/v1/cluster", &status))
 	var fsyncsMS samples
 	for _, node := range status.Nodes {
 		fsyncsMS = append(fsyncsMS, node.FsyncMS)
 	}
-	fsync := time.Duration(fsyncsMS.median() * float64(time.Millisecond))
-
-	if b.delays == cloudDelays && (roundTrip < cloudRoundTrip || fsync < cloudFsync) {
-		b.Errorf("a round trip took %v and an fsync %v, want at least %v and %v", roundTrip, fsync, cloudRoundTrip, cloudFsync)
+	if fsyncsMS.median() < milliseconds(cloudFsync) {
+		b.Errorf("an fsync took %v ms, want at least %v", fsyncsMS.median(), cloudFsync)
 	}
-	b.record(roundTrip.Seconds()*1000, "round trip of a Redis PING, ms")
-	b.record(fsync.Seconds()*1000, "fsync of a Stockade node, ms")
+	b.record(fsyncsMS.median(), "fsync of a Stockade node, ms")
 }
+
+func milliseconds(d time.Duration) float64 { return d.Seconds() * 1000 }

@@ -44,6 +44,7 @@ type Servers struct {
 	// have cloud delays.
 	cloudSimulator string
 
+	backup      string   // if set before they start, the Stockade nodes restore this file; it requires certs
 	withGossip  bool     // if set before they start, the Stockade nodes gossip even without a router
 	routers     int      // if set before they start, the Stockade nodes get this many standalone routers
 	routerAddrs []string // the data ports of those routers
@@ -53,15 +54,22 @@ type Servers struct {
 	RedisAddr   string
 	EtcdURLs    []string
 
+	redisAddrs []string // the primary, and then its replicas
+
 	StockadeAddrs     []string // the data port of each node
 	StockadeAdminURLs []string // the admin port of each node, and then of the router
 }
 
 // process is a running server.
 type process struct {
+	name    string
 	cmd     *exec.Cmd
 	done    chan struct{}
 	logPath string
+
+	// These fields are set only with cloud delays.
+	endpoints     []endpoint
+	simulatorDone chan struct{}
 }
 
 const (
@@ -110,7 +118,7 @@ func (s *Servers) Close() {
 			<-p.done
 		}
 	}
-	_ = os.RemoveAll(s.dir)
+	_ = errors.Join(os.RemoveAll(s.dataRoot()), os.RemoveAll(s.dir))
 }
 
 // The servers use ports below Linux's ephemeral range, because a load leaves thousands of ephemeral ports in use.
@@ -147,7 +155,7 @@ func (s *Servers) startProcess(name string, cmd *exec.Cmd) error {
 
 // startProcessWith is like startProcess, but calls start instead of cmd.Start.
 func (s *Servers) startProcessWith(name string, cmd *exec.Cmd, start func() error) error {
-	p := &process{cmd: cmd, done: make(chan struct{}), logPath: filepath.Join(s.dir, name+".log")}
+	p := &process{name: name, cmd: cmd, done: make(chan struct{}), logPath: filepath.Join(s.dir, name+".log")}
 	file, err := os.Create(p.logPath)
 	if err != nil {
 		return err
@@ -250,8 +258,9 @@ func (s *Servers) startRedisCompatible(ctx context.Context, name string, replica
 	defer primary.Close()
 	for i, e := range endpoints {
 		port := portOf(e.private)
-		dir := filepath.Join(s.dir, name+port)
-		args := []string{"--bind", "127.0.0.1", "--dir", dir, "--appendonly", "yes", "--appendfsync", "always",
+		server := name + "-" + nodeName(i)
+		s.redisAddrs = append(s.redisAddrs, e.public)
+		args := []string{"--bind", "127.0.0.1", "--dir", s.dataDir(server), "--appendonly", "yes", "--appendfsync", "always",
 			"--auto-aof-rewrite-percentage", "0", "--save", "", "--repl-diskless-sync-delay", "0",
 			"--tcp-backlog", "4096"} // A load opens hundreds of connections at once.
 		if s.certs == nil {
@@ -264,7 +273,7 @@ func (s *Servers) startRedisCompatible(ctx context.Context, name string, replica
 		if i > 0 {
 			args = append(args, "--replicaof", "127.0.0.1 "+portOf(s.RedisAddr))
 		}
-		if err := errors.Join(os.Mkdir(dir, 0o755), s.startServer(name+port, exec.Command(program, args...), e)); err != nil {
+		if err := s.startServer(server, exec.Command(program, args...), e); err != nil {
 			return err
 		}
 		if err := s.await(ctx, func(ctx context.Context) error {

@@ -49,7 +49,7 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 	gossipSeed := netip.AddrPortFrom(firstPeer.Addr(), firstPeer.Port()+1).String()
 	for i := range nodes {
 		name := nodeName(i)
-		flags := []string{"node", "--id", name, "--data-dir", filepath.Join(s.dir, "data-"+name),
+		flags := []string{"node", "--id", name, "--data-dir", s.dataDir(name),
 			"--initial-cluster", strings.Join(members, ","), "--peer", peer[i].private, "--ops", admin[i].private,
 			"--http", data[i].private, "--http-advertise", data[i].public, "--stop-timeout", "1s"}
 		if s.certs != nil {
@@ -66,6 +66,11 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 	}
 	if err := s.await(ctx, s.healthCheck(ready...)); err != nil {
 		return err
+	}
+	if s.backup != "" {
+		if err := s.runCommand(ctx, program, 0, "restore", s.backup); err != nil {
+			return err
+		}
 	}
 	for range s.routers {
 		if err := s.startRouter(ctx, program, gossipSeed); err != nil {
@@ -97,6 +102,17 @@ func (s *Servers) startRouter(ctx context.Context, program, gossipSeed string) e
 		return err
 	}
 	return s.await(ctx, s.healthCheck(s.urlScheme()+admin+"/readyz?strict=1"))
+}
+
+// runCommand runs a command of Stockade against the admin port of a node with TLS, and discards its output.
+func (s *Servers) runCommand(ctx context.Context, program string, node int, args ...string) error {
+	cmd := exec.CommandContext(ctx, program, append(args, "--certs", s.certs.nodeDir(node), "--ops-url", s.StockadeAdminURLs[node])...)
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("stockade %s: %w: %s", strings.Join(args, " "), err, &stderr)
+	}
+	return nil
 }
 
 func nodeName(i int) string { return string(rune('a' + i)) }

@@ -1,8 +1,9 @@
-// Command clouddelays gives one server the network and disk latency of a cloud. It relays the server's TCP connections
-// with a delay in each direction, and completes the server's fsyncs after a fixed time.
+// Command clouddelays gives one server the network and the disk of a cloud. It relays the server's TCP connections with
+// a delay in each direction, and completes the server's syncs when a disk with a fixed latency and bandwidth would.
 //
-// File descriptor 3 must be the syscallgate.Gate that holds the server's fsyncs. Each argument has the form
-// PUBLIC=PRIVATE, and relays one loopback port to another. The command exits when the server has exited.
+// File descriptor 3 must be the syscallgate.Gate that holds the server's syncs. Each argument has the form
+// PUBLIC=PRIVATE, and relays one loopback port to another. The command prints the large syncs, and exits when the server
+// has exited.
 package main
 
 import (
@@ -21,14 +22,24 @@ const gateFD = 3
 
 func main() {
 	roundTrip := flag.Duration("round-trip", 0, "the time that is added to each round trip")
-	fsync := flag.Duration("fsync", 0, "the duration of each fsync")
+	fsync := flag.Duration("fsync", 0, "the duration of a sync that writes nothing")
+	bandwidth := flag.Int64("disk-bandwidth", 0, "the bytes that the disk writes per second")
 	flag.Parse()
-	if err := run(*roundTrip, *fsync, flag.Args()); !errors.Is(err, io.EOF) {
+	if *bandwidth <= 0 {
+		log.Fatal("-disk-bandwidth must be positive")
+	}
+
+	// The disk needs its own loop. The relay blocks while the server does not read, and the server may be waiting for a sync.
+	ended := make(chan error)
+	gate := syscallgate.Gate{File: os.NewFile(gateFD, "gate")}
+	go func() { ended <- newDisk(*fsync, *bandwidth).serve(gate, os.Stdout) }()
+	go func() { ended <- runRelay(*roundTrip, flag.Args()) }()
+	if err := <-ended; !errors.Is(err, io.EOF) {
 		log.Fatal(err)
 	}
 }
 
-func run(roundTrip, fsync time.Duration, portPairs []string) error {
+func runRelay(roundTrip time.Duration, portPairs []string) error {
 	events, err := newLoop()
 	if err != nil {
 		return err
@@ -43,22 +54,5 @@ func run(roundTrip, fsync time.Duration, portPairs []string) error {
 			return fmt.Errorf("listen on port %d: %w", public, err)
 		}
 	}
-	if err := delayFsyncs(events, fsync); err != nil {
-		return fmt.Errorf("watch the server's fsyncs: %w", err)
-	}
 	return events.run()
-}
-
-// delayFsyncs replaces each fsync with a delay. A real fsync would also wait for the other servers on this machine,
-// which in a cloud have their own disks.
-func delayFsyncs(events *loop, delay time.Duration) error {
-	gate := syscallgate.Gate{File: os.NewFile(gateFD, "gate")}
-	return events.watch(gateFD, func() error {
-		call, err := gate.Next()
-		if err != nil {
-			return err
-		}
-		events.after(delay, func() error { return gate.Skip(call) })
-		return nil
-	})
 }

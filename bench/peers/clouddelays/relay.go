@@ -10,7 +10,7 @@ import (
 )
 
 // relay forwards TCP connections on loopback, and delays their data. Its writes block, so a receiver that stops
-// reading eventually stops the whole loop. The benchmarks have no such receiver.
+// reading also delays the other connections of its server.
 type relay struct {
 	loop   *loop
 	delay  time.Duration // The delay in each direction.
