@@ -18,7 +18,9 @@ const (
 )
 
 // crashSafePeers lists the peers that must handle killed clients correctly.
-var crashSafePeers = map[string]bool{"stockade": true, "stockade-go": true, "pg-order": true, "pg-skip-locked": true, "redis-lua": true}
+var crashSafePeers = map[string]bool{
+	"stockade": true, "stockade-go": true, "pg-order": true, "pg-skip-locked": true, "redis-lua": true, "redis-lua-wait": true,
+}
 
 // patternResult contains the correctness and the throughput of one reservation pattern.
 type patternResult struct {

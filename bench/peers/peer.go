@@ -50,6 +50,7 @@ func Kinds() []Kind {
 		{"redis-decr", "Redis: `DECR`, and `INCR` if the result is negative", openRedisDecr, redisServer},
 		{"redis-setnx", "Redis: `SET NX` of a flag for the order, then `DECR`", openRedisSetNX, redisServer},
 		{"redis-lua", "Redis: Lua script", openRedisLua, redisServer},
+		{"redis-lua-wait", "Redis: Lua script and `WAIT 1`", openRedisLuaWait, redisServer | replicated},
 	}
 }
 

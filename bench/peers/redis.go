@@ -66,10 +66,18 @@ func (p *redisDecr) Reserve(ctx context.Context, order string) (Outcome, error) 
 }
 
 // redisLua reserves atomically with one Lua script.
-type redisLua struct{ *redisBase }
+type redisLua struct {
+	*redisBase
+	replicas int // The number of replicas that must acknowledge a write.
+}
 
 func openRedisLua(ctx context.Context, s *Servers) (Peer, error) {
-	p := &redisLua{openRedis(s)}
+	p := &redisLua{redisBase: openRedis(s)}
+	return p, reserveScript.Load(ctx, p.db).Err()
+}
+
+func openRedisLuaWait(ctx context.Context, s *Servers) (Peer, error) {
+	p := &redisLua{redisBase: openRedis(s), replicas: 1}
 	return p, reserveScript.Load(ctx, p.db).Err()
 }
 
@@ -99,9 +107,18 @@ end
 redis.call('INCR', 'sold')
 return 1`)
 
-// Reserve implements Peer.
+// Reserve implements Peer. A retry of an order that already has its unit also waits for the replicas, because the
+// first attempt may have been killed before its own WAIT.
 func (p *redisLua) Reserve(ctx context.Context, order string) (Outcome, error) {
-	if n, err := reserveScript.EvalSha(ctx, p.db, nil, order, time.Now().UnixMilli()).Int(); err != nil || n < 0 {
+	pipe := p.db.Pipeline() // WAIT covers earlier writes on the same connection
+	unit := reserveScript.EvalSha(ctx, pipe, nil, order, time.Now().UnixMilli())
+	if p.replicas > 0 {
+		pipe.Do(ctx, "WAIT", p.replicas, 0)
+	}
+	if _, err := pipe.Exec(ctx); err != nil {
+		return 0, err
+	}
+	if n, err := unit.Int(); err != nil || n < 0 {
 		return SoldOut, err
 	}
 	return Sold, nil
