@@ -8,7 +8,7 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 
-published_parts=(clients tail patterns overload failover growth cpu memory aged)
+published_parts=(clients tail sustained patterns overload failover growth cpu memory aged)
 other_parts=(crowds shards builds sales long)
 
 # A setting that is meant for the compiler must not reach the measured servers.

@@ -41,6 +41,7 @@ func TestParts(t *testing.T) {
 	b := newBenchmark(t)
 	b.subtest("clients", (*benchmark).compareClients)
 	b.subtest("tail", (*benchmark).measureTail)
+	b.subtest("sustained", (*benchmark).measureSustained)
 	b.subtest("patterns", (*benchmark).comparePatterns)
 	b.subtest("overload", func(b *benchmark) { b.measureOverload(publishedDropCases) })
 	b.subtest("crowds", func(b *benchmark) { b.measureOverload(otherDropCases) })

@@ -11,8 +11,7 @@ import (
 	"path/filepath"
 )
 
-// certificates are the TLS certificates of three servers and a router on loopback. Stockade, Redis and Valkey use the
-// same ones.
+// certificates are the TLS certificates of three servers and a router on loopback. Stockade and Redis use the same ones.
 type certificates struct {
 	dir string
 	// client is the configuration of every measured connection. It has no client certificate, because Stockade
@@ -46,7 +45,7 @@ func createCertificates(ctx context.Context, program, dir string) (*certificates
 		RootCAs:          roots,
 		ServerName:       "127.0.0.1",
 		MinVersion:       tls.VersionTLS13,
-		NextProtos:       []string{"http/1.1"}, // Redis and Valkey ignore this.
+		NextProtos:       []string{"http/1.1"}, // Redis ignores this.
 		VerifyConnection: requireCipherSuite,
 	}
 	adminConfig := &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{identity}}

@@ -31,32 +31,12 @@ type loadClient struct {
 // loadResult contains the counts and the latencies of one load run.
 type loadResult struct {
 	accepted  int // successful reservations
-	rejected  int // responses with status 409
 	duration  time.Duration
 	latencies []time.Duration // latency of each request, sorted
 }
 
 // rate returns the successful reservations per second.
 func (t loadResult) rate() float64 { return float64(t.accepted) / t.duration.Seconds() }
-
-// rejectedPercent returns the percentage of responses with status 409.
-func (t loadResult) rejectedPercent() float64 {
-	return 100 * float64(t.rejected) / float64(len(t.latencies))
-}
-
-// failed returns the number of responses that neither accepted nor rejected a reservation, such as 503 and 504.
-func (t loadResult) failed() int { return len(t.latencies) - t.accepted - t.rejected }
-
-// add adds the results of another run. Afterward, the latencies are no longer sorted.
-func (t *loadResult) add(run loadResult) {
-	t.accepted += run.accepted
-	t.rejected += run.rejected
-	t.duration += run.duration
-	t.latencies = append(t.latencies, run.latencies...)
-}
-
-// p50 returns the median latency of a request.
-func (t loadResult) p50() time.Duration { return percentile(t.latencies, 50) }
 
 func percentile[T any](sorted []T, percent float64) T {
 	return sorted[int(float64(len(sorted))*percent/100)]
@@ -69,16 +49,6 @@ type conn struct {
 	index    int       // the position in loadClient.conns
 	response []byte    // the part of the response that has been received
 	due      time.Time // the latency of the request is measured from this time
-}
-
-// runLoad opens perAddr connections without TLS to each address, and keeps them busy for d.
-func (p requestTemplate) runLoad(perAddr int, d time.Duration, addrs ...string) (loadResult, error) {
-	c, err := p.connect(perAddr, nil, addrs...)
-	if err != nil {
-		return loadResult{}, err
-	}
-	defer c.close()
-	return c.saturate(d)
 }
 
 // connect opens perAddr connections to each address. If config is not nil, it also completes their TLS handshakes.
@@ -284,11 +254,8 @@ func (c *loadClient) receive(from *conn) (done bool, err error) {
 		return false, nil
 	}
 	c.latencies = append(c.latencies, time.Since(from.due))
-	switch {
-	case accepted:
+	if accepted {
 		c.accepted++
-	case bytes.HasPrefix(from.response, []byte("HTTP/1.1 409")):
-		c.rejected++
 	}
 	return true, c.reconnectIfRetired(from)
 }

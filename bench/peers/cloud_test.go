@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"os"
 	"time"
 
 	"stockade/router/api"
@@ -14,25 +13,6 @@ const (
 	loopbackDelays delays = "loopback"
 	cloudDelays    delays = "cloud"
 )
-
-// withEachDelays returns a part that measures on loopback and with cloud delays. The variable DELAYS selects one of them.
-func withEachDelays(measure func(*benchmark)) func(*benchmark) {
-	return func(b *benchmark) {
-		selected := []delays{loopbackDelays, cloudDelays}
-		switch only := delays(os.Getenv("DELAYS")); only {
-		case "":
-		case loopbackDelays, cloudDelays:
-			selected = []delays{only}
-		default:
-			b.Fatalf("DELAYS is %q, but must be %s or %s", only, loopbackDelays, cloudDelays)
-		}
-		for _, d := range selected {
-			delayed := *b
-			delayed.delays = d
-			measure(&delayed)
-		}
-	}
-}
 
 // record adds a value to the results, and names the delays if the part has a choice.
 func (b *benchmark) record(value float64, format string, args ...any) {

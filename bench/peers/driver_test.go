@@ -44,6 +44,7 @@ type driverTurn struct {
 	Seconds   float64
 	Latencies []float64 // of the acknowledged checkouts
 	Errors    []string  // of the failed checkouts
+	PerSecond []int     // the acknowledged checkouts in each second; only the Go driver reports them
 }
 
 // driver is a process that makes checkouts through one client library.

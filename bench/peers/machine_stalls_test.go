@@ -85,20 +85,23 @@ func (b *benchmark) watchMachine() (stop func() machineStalls) {
 }
 
 // startInRealTime starts a command on one core, with the lowest real-time priority.
-func startInRealTime(cmd *exec.Cmd, core int) error {
-	started := make(chan error)
-	go func() {
-		runtime.LockOSThread() // The command inherits the settings of this thread, which no other goroutine will use.
-		var only unix.CPUSet
-		only.Set(core)
-		priority := unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1}
-		err := errors.Join(unix.SchedSetaffinity(0, &only), unix.SchedSetAttr(0, &priority, 0))
-		if err == nil {
-			err = cmd.Start()
-		}
-		started <- err
-	}()
-	return <-started
+func startInRealTime(cmd *exec.Cmd, core int) (err error) {
+	// The command inherits the settings of this thread. The thread must not end afterward, because that would trigger the
+	// Pdeathsig of any process that it has started earlier.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	var usualCores, oneCore unix.CPUSet
+	oneCore.Set(core)
+	usualPriority, err := unix.SchedGetAttr(0, 0)
+	if err := errors.Join(err, unix.SchedGetaffinity(0, &usualCores)); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, unix.SchedSetAttr(0, usualPriority, 0), unix.SchedSetaffinity(0, &usualCores)) }()
+	realTime := unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1}
+	if err := errors.Join(unix.SchedSetaffinity(0, &oneCore), unix.SchedSetAttr(0, &realTime, 0)); err != nil {
+		return err
+	}
+	return cmd.Start()
 }
 
 func TestSamplesNearMachineStallsAreLeftOut(t *testing.T) {

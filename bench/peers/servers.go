@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -28,7 +27,6 @@ type serverSet uint8
 const (
 	postgres serverSet = 1 << iota
 	redisServer
-	etcd
 	stockadeCluster
 	replicated // Adds replicas, so that one failure loses no acknowledged order.
 )
@@ -38,10 +36,10 @@ const (
 type Servers struct {
 	dir       string
 	processes []*process
-	certs     *certificates // if set before they start, Stockade, Redis and Valkey use TLS on all connections
+	certs     *certificates // if set before they start, Stockade and Redis use TLS on all connections
 
-	// cloudSimulator is the path of the program clouddelays. If it is set before they start, Stockade, Redis and Valkey
-	// have cloud delays.
+	// cloudSimulator is the path of the program clouddelays. If it is set before they start, Stockade and Redis have
+	// cloud delays.
 	cloudSimulator string
 
 	backup      string   // if set before they start, the Stockade nodes restore this file; it requires certs
@@ -52,7 +50,6 @@ type Servers struct {
 
 	PostgresURL string
 	RedisAddr   string
-	EtcdURLs    []string
 
 	redisAddrs []string // the primary, and then its replicas
 
@@ -91,7 +88,6 @@ func StartServers(ctx context.Context, which serverSet) (*Servers, error) {
 	}{
 		{postgres, s.startPostgres},
 		{redisServer, s.startRedis},
-		{etcd, s.startEtcd},
 		{stockadeCluster, s.startStockade},
 	} {
 		if which&kind.is != 0 && err == nil {
@@ -238,14 +234,10 @@ func (s *Servers) healthCheck(urls ...string) func(context.Context) error {
 	}
 }
 
+// startRedis starts Redis from the directory that install.sh uses. The primary fsyncs its append-only file before each
+// response, and the replicas do so before they acknowledge a write.
 func (s *Servers) startRedis(ctx context.Context, replicas bool) error {
-	return s.startRedisCompatible(ctx, "redis", replicas)
-}
-
-// startRedisCompatible starts Redis or Valkey from the directory that install.sh uses. The primary fsyncs its
-// append-only file before each response, and the replicas do so before they acknowledge a write.
-func (s *Servers) startRedisCompatible(ctx context.Context, name string, replicas bool) error {
-	program := filepath.Join("..", "..", "bin", name, "bin", name+"-server")
+	program := filepath.Join("..", "..", "bin", "redis", "bin", "redis-server")
 	endpoints, err := s.freeEndpoints(3)
 	if err != nil {
 		return err
@@ -258,7 +250,7 @@ func (s *Servers) startRedisCompatible(ctx context.Context, name string, replica
 	defer primary.Close()
 	for i, e := range endpoints {
 		port := portOf(e.private)
-		server := name + "-" + nodeName(i)
+		server := redisName(i)
 		s.redisAddrs = append(s.redisAddrs, e.public)
 		args := []string{"--bind", "127.0.0.1", "--dir", s.dataDir(server), "--appendonly", "yes", "--appendfsync", "always",
 			"--auto-aof-rewrite-percentage", "0", "--save", "", "--repl-diskless-sync-delay", "0",
@@ -289,30 +281,7 @@ func (s *Servers) startRedisCompatible(ctx context.Context, name string, replica
 	return nil
 }
 
-func (s *Servers) startEtcd(ctx context.Context, members bool) error {
-	ports, err := freePorts(6)
-	if err != nil {
-		return err
-	}
-	if !members {
-		ports = ports[:2]
-	}
-	var cluster, health []string
-	for i := 0; i < len(ports); i += 2 {
-		cluster = append(cluster, fmt.Sprintf("m%d=http://127.0.0.1:%s", i, ports[i+1]))
-		s.EtcdURLs = append(s.EtcdURLs, "http://127.0.0.1:"+ports[i])
-		health = append(health, "http://127.0.0.1:"+ports[i]+"/health")
-	}
-	for i, url := range s.EtcdURLs {
-		name, peer, _ := strings.Cut(cluster[i], "=")
-		if err := s.startProcess("etcd-"+name, exec.Command("etcd", "--name", name, "--data-dir", filepath.Join(s.dir, name), "--listen-client-urls", url,
-			"--advertise-client-urls", url, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-			"--initial-cluster", strings.Join(cluster, ","), "--logger", "zap", "--log-level", "error")); err != nil {
-			return err
-		}
-	}
-	return s.await(ctx, s.healthCheck(health...))
-}
+func redisName(i int) string { return "redis-" + nodeName(i) }
 
 // startPostgres starts PostgreSQL. With a standby, each commit waits until the standby has fsynced it too.
 func (s *Servers) startPostgres(ctx context.Context, standby bool) error {

@@ -169,16 +169,11 @@ func (s *system) useToken(ctx context.Context, program string) error {
 	return nil
 }
 
-// peerSystems returns Redis and Valkey, each with two replicas.
-func (b *benchmark) peerSystems(transportKind transport) []*system {
-	return []*system{b.peerSystem("Redis", transportKind), b.peerSystem("Valkey", transportKind)}
-}
-
-// peerSystem returns Redis or Valkey with two replicas.
+// peerSystem returns Redis with two replicas.
 func (b *benchmark) peerSystem(name string, transportKind transport) *system {
 	s := b.newSystem(name, transportKind)
 	s.launch = func(ctx context.Context) error {
-		if err := s.startRedisCompatible(ctx, strings.ToLower(name), true); err != nil {
+		if err := s.startRedis(ctx, true); err != nil {
 			return err
 		}
 		s.addr = s.RedisAddr

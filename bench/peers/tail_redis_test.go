@@ -31,8 +31,7 @@ func (b *benchmark) measureRedisTail(orders int) []tailResult {
 	b.startAll(s)
 	r := &redisTail{benchmark: b, system: s, db: openRedis(s.Servers).db}
 	defer r.db.Close()
-	b.must(confirmScript.Load(b.Context(), r.db).Err())
-	b.must(r.db.Set(b.Context(), "sold", 0, 0).Err())
+	b.prepareConfirmations(r.db)
 	b.recordRoundTrip(s)
 	r.storeOrders(orders)
 	waveAt := r.prepareWave()
@@ -49,8 +48,6 @@ func (b *benchmark) measureRedisTail(orders int) []tailResult {
 	})
 	return run.finish()
 }
-
-func redisName(i int) string { return "redis-" + nodeName(i) }
 
 // redisCheckoutProtocol sends all waiting steps in one pipeline with one WAIT, over a few connections.
 //

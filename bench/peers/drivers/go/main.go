@@ -11,8 +11,10 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"os/signal"
 	"strconv"
 	"sync"
+	"syscall"
 	"time"
 
 	"stockade/router/api"
@@ -57,13 +59,15 @@ func run() error {
 	if err != nil {
 		return err
 	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGUSR1)
+	defer stop()
 	lines := bufio.NewScanner(os.Stdin)
 	for lines.Scan() {
 		seconds, err := strconv.ParseFloat(lines.Text(), 64)
 		if err != nil {
 			return err
 		}
-		if err := json.NewEncoder(os.Stdout).Encode(runTurn(buy, s.Callers, seconds)); err != nil {
+		if err := json.NewEncoder(os.Stdout).Encode(runTurn(ctx, buy, s.Callers, seconds)); err != nil {
 			return err
 		}
 	}
@@ -105,9 +109,21 @@ type turn struct {
 	Seconds   float64   `json:"seconds"`
 	Latencies []float64 `json:"latencies"`
 	Errors    []string  `json:"errors"`
+	PerSecond []int     `json:"perSecond"`
 }
 
-func runTurn(buy checkout, callers int, seconds float64) turn {
+// addCheckout records a checkout that was acknowledged at the given time since the start of the turn.
+func (t *turn) addCheckout(latency, at time.Duration) {
+	t.Latencies = append(t.Latencies, latency.Seconds())
+	second := int(at / time.Second)
+	for len(t.PerSecond) <= second {
+		t.PerSecond = append(t.PerSecond, 0)
+	}
+	t.PerSecond[second]++
+}
+
+// runTurn makes checkouts until the seconds have passed or ctx has ended.
+func runTurn(ctx context.Context, buy checkout, callers int, seconds float64) turn {
 	var (
 		result  turn
 		mu      sync.Mutex // It guards result.
@@ -123,13 +139,13 @@ func runTurn(buy checkout, callers int, seconds float64) turn {
 
 				mu.Lock()
 				if err == nil {
-					result.Latencies = append(result.Latencies, latency.Seconds())
+					result.addCheckout(latency, called.Add(latency).Sub(began))
 				} else {
 					result.Errors = append(result.Errors, err.Error())
 				}
 				mu.Unlock()
 
-				if time.Since(began).Seconds() >= seconds {
+				if time.Since(began).Seconds() >= seconds || ctx.Err() != nil {
 					return
 				}
 			}
