@@ -1,4 +1,5 @@
-# Runs new seeds of the cluster simulation every night. The log has the command that repeats each failure exactly.
+# Runs new seeds of the cluster simulation every night. The log in the artifact has the command that repeats
+# each failure exactly.
 name: Swarm
 
 on:

@@ -1,7 +1,9 @@
 package clustersim
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
@@ -95,6 +97,9 @@ func (d *drop) start() {
 // that each of them has bought.
 func (d *drop) placeOrder(client, round int, bought map[string]int64) {
 	buyer := dropBuyer(client*buyersPerClient + d.rand.IntN(buyersPerClient))
+	if len(bought) > 0 && d.rand.IntN(3) == 0 { // The stock is so scarce that a random buyer would rarely reach the limit.
+		buyer = slices.MaxFunc(slices.Sorted(maps.Keys(bought)), func(a, b string) int { return cmp.Compare(bought[a], bought[b]) })
+	}
 	cart, ok := d.reserve(buyer, fmt.Sprintf("drop-%d-%d", client, round))
 	if !ok {
 		return

@@ -129,7 +129,7 @@ func (a *auditExpectations) expect(change acknowledgedChange) {
 
 // checkAuditLog checks that every acknowledged administrative change has its audit record, or that its process has reported
 // a failure. Only two nodes must have a record, so it may also be missing if two nodes have lost their copies of it.
-// A removed node has lost its store only if a fault has prevented the handover.
+// A removed node has lost its store only if its handover has not finished.
 func (s *swarm) checkAuditLog() {
 	const copies = 2
 	if s.removed != nil && s.removed.history.store.Load().HandoverState() != shardrpc.HandoverDone {

@@ -3,13 +3,29 @@
 package overlay
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 )
+
+// GoSource returns the directory with the source of the standard library that the go command uses.
+func GoSource(ctx context.Context) (string, error) {
+	env, err := exec.CommandContext(ctx, "go", "env", "GOROOT", "GOMODCACHE").Output()
+	if err != nil {
+		return "", fmt.Errorf("go env: %w", err)
+	}
+	goRoot, moduleCache, _ := strings.Cut(strings.TrimSpace(string(env)), "\n")
+	if strings.HasPrefix(goRoot, moduleCache+string(filepath.Separator)) {
+		return "", errors.New("the go command has downloaded its toolchain, and allows no overlay for that copy; install the version of Go in go.mod")
+	}
+	return filepath.Join(goRoot, "src"), nil
+}
 
 // A Patch adds a file to a package, and edits its other files.
 type Patch struct {

@@ -38,8 +38,8 @@
 // # Background writes
 //
 // An fsync waits behind everything else that the node has handed to the disk. The next segment is therefore filled with
-// zeros before it is needed, and in small pieces (see [platform.PieceWriter]). The copies from a mostly unused segment
-// are spread over several frames.
+// zeros before it is needed, and in small pieces (see [platform.PieceWriter]). Once the active segment is half full, the
+// rest is written at once. The copies from a mostly unused segment are spread over several frames.
 //
 // # Trade-offs
 //

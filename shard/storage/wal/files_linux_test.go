@@ -18,14 +18,26 @@ import (
 
 // TestSegmentIsCreatedInPieces runs a copy of the test binary, and stops it when it first waits for the disk.
 func TestSegmentIsCreatedInPieces(t *testing.T) {
-	const pathEnv = "SEGMENT_OF_TEST"
+	const pathEnv, hasTimeEnv, size = "SEGMENT_OF_TEST", "TEST_HAS_TIME", 4 * platform.PieceBytes
 	if path := os.Getenv(pathEnv); path != "" {
-		check(t, wal.OS{}.Create(path, 4*platform.PieceBytes, func() bool { return true }))
+		check(t, wal.OS{}.Create(path, size, func() bool { return os.Getenv(hasTimeEnv) == "true" }))
 		return
 	}
-	path := filepath.Join(t.TempDir(), "000001.log")
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestSegmentIsCreatedInPieces$")
-	cmd.Env = append(os.Environ(), pathEnv+"="+path)
+	for hasTime, want := range map[string]int64{"true": platform.PieceBytes, "false": size} {
+		path := filepath.Join(t.TempDir(), "000001.log")
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run", "^TestSegmentIsCreatedInPieces$")
+		cmd.Env = append(os.Environ(), pathEnv+"="+path, hasTimeEnv+"="+hasTime)
+		runUntilFirstWaitForDisk(t, cmd)
+		info, err := os.Stat(path)
+		check(t, err)
+		if info.Size() != want {
+			t.Errorf("if hasTime is %s, the first wait for the disk covers %d bytes, want %d", hasTime, info.Size(), want)
+		}
+	}
+}
+
+func runUntilFirstWaitForDisk(t *testing.T, cmd *exec.Cmd) {
+	t.Helper()
 	gate, err := syscallgate.Start(cmd, unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC_FILE_RANGE)
 	if errors.Is(err, syscallgate.ErrUnavailable) {
 		t.Skip(err)
@@ -37,9 +49,4 @@ func TestSegmentIsCreatedInPieces(t *testing.T) {
 	})
 	_, err = gate.Next()
 	check(t, err)
-	info, err := os.Stat(path)
-	check(t, err)
-	if info.Size() != platform.PieceBytes {
-		t.Errorf("the first wait for the disk covers %d bytes, want %d", info.Size(), platform.PieceBytes)
-	}
 }

@@ -58,7 +58,7 @@ type hookedFiles struct {
 func (h *hookedFiles) Create(path string, size int64, hasTime func() bool) error {
 	if h.beforeCreate != nil {
 		if err := h.beforeCreate(hasTime); err != nil {
-			return err
+			return errors.Join(err, h.OS.Create(path, size/2, nil)) // A full disk takes a part of the file.
 		}
 	}
 	return h.OS.Create(path, size, hasTime)
@@ -125,6 +125,25 @@ func TestAppendsDoNotWaitForNewSegments(t *testing.T) {
 	})
 }
 
+func TestCloseHurriesNewSegment(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		pieces := 0
+		w, err := wal.Open(testConfig(t.TempDir(), &hookedFiles{beforeCreate: func(hasTime func() bool) error {
+			for ; pieces < 64 && hasTime != nil && hasTime(); pieces++ {
+				<-time.After(time.Second)
+			}
+			return nil
+		}}))
+		check(t, err)
+		appendData(t, w.Log(0), testSegment/4)
+		synctest.Wait()
+		check(t, w.Close())
+		if pieces != 1 {
+			t.Errorf("Close waited for %d pieces, want only the one in progress", pieces)
+		}
+	})
+}
+
 func TestInterruptedSegmentIsNotUsed(t *testing.T) {
 	cfg := testConfig(t.TempDir(), wal.OS{})
 	w, err := wal.Open(cfg)
@@ -146,13 +165,14 @@ func TestFullDiskStopsTheLogOnlyWhenItNeedsASegment(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				var full atomic.Bool
 				var failures atomic.Int32
-				w, err := wal.Open(testConfig(t.TempDir(), &hookedFiles{beforeCreate: func(func() bool) error {
+				cfg := testConfig(t.TempDir(), &hookedFiles{beforeCreate: func(func() bool) error {
 					if !full.Load() {
 						return nil
 					}
 					failures.Add(1)
 					return syscall.ENOSPC
-				}}))
+				}})
+				w, err := wal.Open(cfg)
 				check(t, err)
 				full.Store(true)
 				for range 3 {
@@ -164,6 +184,7 @@ func TestFullDiskStopsTheLogOnlyWhenItNeedsASegment(t *testing.T) {
 				if failures.Load() != 1 {
 					t.Fatalf("%d creations failed, want 1", failures.Load())
 				}
+				expectFullSegments(t, cfg, 1)
 				full.Store(staysFull)
 				ok := appendData(t, w.Log(0), testSegment/4)
 				if ok == staysFull || errors.Is(w.Failure(), syscall.ENOSPC) != staysFull {

@@ -11,9 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 
 	"stockade/internal/testutil/overlay"
 )
@@ -32,11 +30,10 @@ func main() {
 }
 
 func writeOverlay(dir string) (index string, err error) {
-	goRoot, err := exec.CommandContext(context.Background(), "go", "env", "GOROOT").Output()
+	goSource, err := overlay.GoSource(context.Background())
 	if err != nil {
-		return "", fmt.Errorf("go env GOROOT: %w", err)
+		return "", err
 	}
-	goSource := filepath.Join(strings.TrimSpace(string(goRoot)), "src")
 	files := make(overlay.Files)
 	err = errors.Join(
 		files.Apply(runtimePatch, filepath.Join(goSource, "runtime")),

@@ -6,6 +6,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,8 +14,24 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// segmentSize applies only to segments that the removal creates.
-const segmentSize = 64 << 20
+// segmentSize returns the size of the log's segments. A log that is opened with a larger size deletes its spare segments.
+func segmentSize(t *testing.T, walDir string) int {
+	t.Helper()
+	paths, err := filepath.Glob(filepath.Join(walDir, "*.log"))
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("%s has no segments (%v)", walDir, err)
+	}
+	var sizes []int
+	for _, path := range paths {
+		info, err := os.Stat(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		sizes = append(sizes, int(info.Size()))
+	}
+	slices.Sort(sizes)
+	return sizes[len(sizes)/2] // An interrupted creation leaves a shorter segment, and a large frame a longer one.
+}
 
 // RemoveReplica removes all data of one shard, as if the node had never had a replica of it.
 func RemoveReplica(t *testing.T, dir string, shard int) {
@@ -23,9 +40,8 @@ func RemoveReplica(t *testing.T, dir string, shard int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log, err := wal.Open(wal.Config{
-		Dir: filepath.Join(dir, clusterconfig.WALDir), Shards: info.Shards, SegmentSize: segmentSize, WriteTimeout: time.Hour,
-	})
+	walDir := filepath.Join(dir, clusterconfig.WALDir)
+	log, err := wal.Open(wal.Config{Dir: walDir, Shards: info.Shards, SegmentSize: segmentSize(t, walDir), WriteTimeout: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
