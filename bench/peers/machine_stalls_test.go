@@ -96,7 +96,9 @@ func startInRealTime(cmd *exec.Cmd, core int) (err error) {
 	if err := errors.Join(err, unix.SchedGetaffinity(0, &usualCores)); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, unix.SchedSetAttr(0, usualPriority, 0), unix.SchedSetaffinity(0, &usualCores)) }()
+	defer func() {
+		err = errors.Join(err, unix.SchedSetAttr(0, usualPriority, 0), unix.SchedSetaffinity(0, &usualCores))
+	}()
 	realTime := unix.SchedAttr{Policy: unix.SCHED_FIFO, Priority: 1}
 	if err := errors.Join(unix.SchedSetaffinity(0, &oneCore), unix.SchedSetAttr(0, &realTime, 0)); err != nil {
 		return err
@@ -105,7 +107,7 @@ func startInRealTime(cmd *exec.Cmd, core int) (err error) {
 }
 
 func TestSamplesNearMachineStallsAreLeftOut(t *testing.T) {
-	at := func(ms int64) time.Time { return time.UnixMilli(ms) }
+	at := time.UnixMilli
 	stalls := mergeStalls([]period{{at(500), at(505)}, {at(110), at(130)}, {at(100), at(120)}, {at(112), at(115)}})
 	if want := (machineStalls{{at(100), at(130)}, {at(500), at(505)}}); !slices.Equal(stalls, want) {
 		t.Fatalf("the merged stalls are %v, want %v", stalls, want)

@@ -135,7 +135,7 @@ func (l *steadyLoad) sendWaiting() error {
 	for len(l.waiting) > 0 && len(l.idle) > 0 {
 		conn := <-l.idle
 		count := min(len(l.waiting), l.protocol.maxSteps)
-		steps := append(l.inFlight[conn.index][:0], l.waiting[:count]...)
+		steps := slices.Clone(l.waiting[:count])
 		l.inFlight[conn.index] = steps
 		l.waiting = slices.Delete(l.waiting, 0, count)
 		message := l.protocol.encode(conn.response[:0], steps)

@@ -12,7 +12,7 @@ import (
 )
 
 // largeSyncBytes is the size from which a sync is logged.
-const largeSyncBytes = 1 << 20
+const largeSyncBytes = 2 << 20
 
 // disk models a network volume that writes the data of one sync after another. A sync costs the bytes by which its file
 // has grown since the file's last sync, so writes in place are free.
@@ -84,7 +84,7 @@ func (d *disk) measure(call syscallgate.Call, log io.Writer) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }() // Nothing was written.
 	info, err := file.Stat()
 	if err != nil {
 		return 0, err
