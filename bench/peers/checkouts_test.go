@@ -3,7 +3,6 @@ package peers
 import (
 	"fmt"
 	"math/rand/v2"
-	"net/netip"
 	"slices"
 	"time"
 )
@@ -50,44 +49,6 @@ func (b *benchmark) compareClients() {
 	results.print()
 }
 
-// checkoutServers are the servers that one process of each configuration uses.
-type checkoutServers struct {
-	settings     driverSettings // The addresses and credentials.
-	stockadeSold func() (int, error)
-	redisSold    func() (int, error)
-}
-
-// startCheckoutServers starts Stockade and Redis with TLS.
-func (b *benchmark) startCheckoutServers() (servers checkoutServers, stop func()) {
-	ours, peer := b.stockadeSystem(b.builds[0], withTLS), b.peerSystem("Redis", withTLS)
-	stop = b.startAll(ours, peer)
-	db := openRedis(peer.Servers).db
-	b.Cleanup(func() { db.Close() })
-	b.must(confirmScript.Load(b.Context(), db).Err())
-	b.must(db.Set(b.Context(), "sold", 0, 0).Err())
-
-	primary := netip.MustParseAddrPort(peer.addr)
-	servers.settings = driverSettings{
-		CA:            b.certs.file(0, "ca.crt"),
-		Token:         ours.token,
-		SKU:           "demo",
-		RedisHost:     primary.Addr().String(),
-		RedisPort:     int(primary.Port()),
-		ReserveScript: reserveScript.Hash(),
-		ConfirmScript: confirmScript.Hash(),
-	}
-	for _, addr := range ours.StockadeAddrs { // The first node is a follower.
-		servers.settings.Nodes = append(servers.settings.Nodes, "https://"+addr)
-	}
-	servers.stockadeSold = func() (int, error) {
-		var stock struct{ Committed int }
-		err := ours.getAdmin(b.Context(), "/v1/skus/demo?consistency=strong", &stock)
-		return stock.Committed, err
-	}
-	servers.redisSold = func() (int, error) { return db.Get(b.Context(), "sold").Int() }
-	return servers, stop
-}
-
 // contender is one configuration of a client library, with its results in each round.
 type contender struct {
 	redisConfig // For Stockade, only the mode is set.
@@ -124,16 +85,18 @@ func (b *benchmark) measureClients(l language, c clientCase) (ours, peers []*con
 
 // measureProcesses starts new servers and a new process of each contender, and interleaves their rounds.
 func (b *benchmark) measureProcesses(l language, callers, roundCount int, ours, peers []*contender) {
-	servers, stop := b.startCheckoutServers()
-	b.Cleanup(stop) // The drivers end first, or they would report their lost connections.
+	stockade, peer := b.stockadeSystem(b.builds[0], withTLS), b.peerSystem("Redis", withTLS)
+	b.Cleanup(b.startAll(stockade, peer)) // The drivers end first, or they would report their lost connections.
+	ourTarget, peerTarget := b.stockadeTarget(stockade), b.redisTarget(peer)
 	all := slices.Concat(ours, peers)
 	for _, c := range all {
-		settings := servers.settings
-		settings.Mode, settings.Connections, settings.Callers = c.mode, c.connections, callers
-		c.driver, c.sold = l.start(b, settings), servers.redisSold
+		target := peerTarget
 		if slices.Contains(ours, c) {
-			c.sold = servers.stockadeSold
+			target = ourTarget
 		}
+		settings := target.settings
+		settings.Mode, settings.Connections, settings.Callers = c.mode, c.connections, callers
+		c.driver, c.sold = l.start(b, settings), target.sold
 		b.runVerifiedTurn(c, 0) // A slow start must not shorten the warm-up.
 		b.runVerifiedTurn(c, l.warmUp())
 	}
