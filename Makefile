@@ -222,7 +222,7 @@ test-commands: ## Run the full suite's tests of the command line, the load gener
 	@scripts/install.sh $(COMMAND_TOOLS)
 	@$(TEST) -timeout 30m -run '^(TestDev|TestFreshClone|TestRehearsalOfDrop|TestShelf|TestShelfAfterRestore)$$' ./cmd/stockade
 	@$(TEST) ./bench ./deploy/dashboards
-	@cd bench/peers && $(TEST) -run '^Test(LoadClientReconnects|RemainingUnits|Samples.*|Simulation.*)$$' . && $(TEST) ./internal/slowclock
+	@cd bench/peers && $(TEST) -run '^Test(LoadClientReconnects|RemainingUnits|Samples.*|Simulation.*)$$' . && $(TEST) ./internal/slowclock ./clouddelays
 
 test-state: ## Run the long tests of the state machine, of stock files, of placement, and of a node's memory use and automatic upgrade
 	@$(TEST) -timeout 30m ./allocator/... ./router/stockfile/... ./shard/cluster/placement
