@@ -80,10 +80,10 @@ measure() {
 }
 
 print_machine() {
-  local processor memory
-  processor=$(awk -F ': ' '/^model name/ { print $2; exit }' /proc/cpuinfo)
+  local cpu_model memory
+  cpu_model=$(awk -F ': ' '/^model name/ { print $2; exit }' /proc/cpuinfo)
   memory=$(awk '/^MemTotal/ { printf "%.0f", $2 / 1024 / 1024 }' /proc/meminfo)
-  echo "Commit $commit with $("${GO:-go}" env GOVERSION), on ${processor:-$(uname -m)} with $(nproc) cores, $memory GiB of memory and $(uname -sr)."
+  echo "Commit $commit with $("${GO:-go}" env GOVERSION), on ${cpu_model:-$(uname -m)} with $(nproc) cores, $memory GiB of memory and $(uname -sr)."
 }
 
 parts=("$@")
