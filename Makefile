@@ -396,7 +396,7 @@ test-mysql: build ## Run the example shop's checkout with its MySQL schema on Ma
 PEERS_ENV = PEERS_ROUNDS=$(ROUNDS) PEERS_SECONDS=$(SECONDS) PEERS_BEFORE='$(abspath $(BEFORE))'
 
 bench: ## Measure all figures of docs/evaluating/performance.md, and save them in bin/bench (about an hour, requires root); PART="clients cpu" runs only these parts, which bench/README.md lists
-	@$(PEERS_ENV) GO='$(GO)' bench/parts.sh $(PART)
+	@$(PEERS_ENV) GO='$(GO)' bench/parts.sh $(foreach part,$(PART),'$(part)')
 
 bench-go: ## Run the Go benchmarks that match BENCH (default all) in BENCHPKG (default ./allocator/...)
 	@$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(BENCHPKG)

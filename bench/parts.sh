@@ -50,7 +50,8 @@ run_part() {
   esac
 }
 
-# print_tables LOG prints the Markdown tables of a log. Other output may come between the rows of a table.
+# print_tables LOG prints the Markdown tables of a log. Other output may come between the rows of a table, so the captions
+# and footnotes are only in the log.
 print_tables() {
   awk '
     sub(/^ *\|/, "|") {
@@ -72,7 +73,7 @@ measure() {
     echo "## $part"
     echo
     echo "$outcome after $((duration / 60)) min $((duration % 60)) s."
-    echo "Command: \`make bench PART=$part${PEERS_ROUNDS:+ ROUNDS=$PEERS_ROUNDS}${PEERS_SECONDS:+ SECONDS=$PEERS_SECONDS}\`"
+    echo "Command: \`make bench PART=$part${PEERS_ROUNDS:+ ROUNDS=$PEERS_ROUNDS}${PEERS_SECONDS:+ SECONDS=$PEERS_SECONDS}${PEERS_BEFORE:+ BEFORE=$PEERS_BEFORE}\`"
     print_tables "$file.log"
     echo
   } >"$file.part.md"

@@ -14,7 +14,8 @@ import (
 
 // crashSale is a sale in which clients are killed during their requests.
 type crashSale struct {
-	sold atomic.Int64
+	abandoned atomic.Int64
+	sold      atomic.Int64
 
 	mu         sync.Mutex
 	soldOrders map[string]bool // The orders whose response was Sold.
@@ -35,6 +36,9 @@ func runCrashSale(t *testing.T, p Peer) crashFindings {
 	}
 	c := &crashSale{soldOrders: make(map[string]bool)}
 	c.run(t, p)
+	if c.abandoned.Load() == 0 {
+		t.Error("no client crashed during a request, so the sale shows nothing")
+	}
 	return c.countErrors(t, p)
 }
 
@@ -70,6 +74,7 @@ func (c *crashSale) buyUntilResponse(t *testing.T, p Peer, order string, random 
 		kill()
 		switch {
 		case err != nil:
+			c.abandoned.Add(1)
 			continue
 		case o == Sold:
 			c.sold.Add(1)

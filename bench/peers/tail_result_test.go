@@ -174,6 +174,7 @@ func (t *tailTable) String() string {
 			{"raw p99, ms", func(r tailResult) float64 { return r.raw.p99 }},
 			{"raw p99.9, ms", func(r tailResult) float64 { return r.raw.p999 }},
 			{"raw max, ms", func(r tailResult) float64 { return r.raw.max }},
+			{"raw p99.9 ÷ p50", func(r tailResult) float64 { return r.raw.p999 / r.raw.p50 }},
 		}))
 }
 
