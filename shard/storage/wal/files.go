@@ -24,7 +24,7 @@ type Files interface {
 	Open(path string) (File, error)
 	// Remove removes a file.
 	Remove(path string) error
-	// SyncDir makes the earlier removals in a directory durable.
+	// SyncDir makes the earlier creations and removals in a directory durable.
 	SyncDir(dir string) error
 	// Rename renames a file within its directory, and fsyncs the directory. It replaces an existing file atomically.
 	Rename(from, to string) error

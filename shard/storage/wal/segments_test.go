@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -53,6 +54,12 @@ type hookedFiles struct {
 	wal.OS
 	beforeCreate func(hasTime func() bool) error
 	beforeWrite  func(size int)
+	syncedDirs   []string
+}
+
+func (h *hookedFiles) SyncDir(dir string) error {
+	h.syncedDirs = append(h.syncedDirs, dir)
+	return h.OS.SyncDir(dir)
 }
 
 func (h *hookedFiles) Create(path string, size int64, hasTime func() bool) error {
@@ -157,6 +164,24 @@ func TestInterruptedSegmentIsNotUsed(t *testing.T) {
 	}
 	check(t, w.Close())
 	expectFullSegments(t, cfg, 2)
+}
+
+// TestInheritedSegmentGetsDurableName simulates a kill just before the fsyncs of a new segment. A power loss could remove
+// such a file, together with the entries that the next process has written to it.
+func TestInheritedSegmentGetsDurableName(t *testing.T) {
+	cfg := testConfig(t.TempDir(), wal.OS{})
+	w, err := wal.Open(cfg)
+	check(t, err)
+	check(t, w.Close())
+	check(t, os.WriteFile(filepath.Join(cfg.Dir, "000002.log"), make([]byte, testSegment), 0o600))
+	files := &hookedFiles{}
+	cfg.Files = files
+	w, err = wal.Open(cfg)
+	check(t, err)
+	check(t, w.Close())
+	if !slices.Contains(files.syncedDirs, cfg.Dir) {
+		t.Errorf("the log synced the directories %q, want %s", files.syncedDirs, cfg.Dir)
+	}
 }
 
 func TestFullDiskStopsTheLogOnlyWhenItNeedsASegment(t *testing.T) {

@@ -43,7 +43,7 @@ func (w *writer) createSegment(file uint32) (*segment, error) {
 	path := segmentPath(wal.cfg.Dir, file)
 	hasTime := func() bool { return !wal.needsSegmentSoon.Load() && !wal.isClosing.Load() }
 	if err := wal.cfg.Files.Create(path, int64(wal.cfg.SegmentSize), hasTime); err != nil {
-		_ = wal.cfg.Files.Remove(path) // The remains would take the last space of a full disk. See also removeShortSpares.
+		_ = wal.cfg.Files.Remove(path) // The remains would take the last space of a full disk. See also adoptSpares.
 		return nil, fmt.Errorf("create %s: %w", path, err)
 	}
 	return w.openSegment(file)
@@ -100,9 +100,11 @@ func (w *writer) recycleSegments(free []*segment) {
 	})
 }
 
-// removeShortSpares deletes the segments whose creation was interrupted. They would grow with each append, which slows
-// every fsync and fails on a full disk. The frame that lists the live segments must be durable.
-func (w *writer) removeShortSpares() error {
+// adoptSpares makes the spares of an earlier process safe to use, because that process may have been killed while it
+// created one. A short segment is deleted, because it would grow with each append, which slows every fsync and fails on a
+// full disk. A complete segment may still lack the fsync of its directory. The frame that lists the live segments must
+// be durable.
+func (w *writer) adoptSpares() error {
 	wal := w.wal
 	for i := len(w.spare) - 1; i >= 0; i-- {
 		s := w.spare[i]
@@ -118,7 +120,7 @@ func (w *writer) removeShortSpares() error {
 			return err
 		}
 	}
-	return nil
+	return wal.cfg.Files.SyncDir(wal.cfg.Dir)
 }
 
 func (wal *WAL) removeSegment(s *segment) error {

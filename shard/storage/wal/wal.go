@@ -185,7 +185,7 @@ func (wal *WAL) loadForWriting() error {
 	if err := wal.writer.rewriteLastFrame(last); err != nil {
 		return err
 	}
-	return wal.writer.removeShortSpares()
+	return wal.writer.adoptSpares()
 }
 
 func newWAL(cfg Config) *WAL {
