@@ -71,10 +71,13 @@ func (c *crashSale) buyUntilResponse(t *testing.T, p Peer, order string, random 
 		}
 		ctx, kill := context.WithTimeout(t.Context(), life)
 		o, err := p.Reserve(ctx, order)
+		hasCrashed := ctx.Err() != nil
 		kill()
 		switch {
 		case err != nil:
-			c.abandoned.Add(1)
+			if hasCrashed {
+				c.abandoned.Add(1)
+			}
 			continue
 		case o == Sold:
 			c.sold.Add(1)
