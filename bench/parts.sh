@@ -73,7 +73,7 @@ measure() {
     echo "## $part"
     echo
     echo "$outcome after $((duration / 60)) min $((duration % 60)) s."
-    echo "Command: \`make bench PART='$part'${PEERS_ROUNDS:+ ROUNDS=$PEERS_ROUNDS}${PEERS_SECONDS:+ SECONDS=$PEERS_SECONDS}${PEERS_BEFORE:+ BEFORE='$PEERS_BEFORE'}\`"
+    echo "Command: \`make bench PART='$part'${PEERS_ROUNDS:+ ROUNDS=$PEERS_ROUNDS}${PEERS_SECONDS:+ SECONDS=$PEERS_SECONDS}${PEERS_BEFORE:+ BEFORE=$PEERS_BEFORE}\`"
     print_tables "$file.log"
     echo
   } >"$file.part.md"
