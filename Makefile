@@ -293,11 +293,12 @@ replay-binary:
 replay swarm: FAULTS = 20
 REPLAY_ENV = $(if $(shell [ -w /dev/shm ] && echo yes),TMPDIR=/dev/shm) CLUSTERSIM_FAULTS=$(FAULTS)
 
-replay: replay-binary ## Repeat the run of TestRandomFaults with SEED and FAULTS faults (default 20) exactly, and print the hash of its trace (the first build takes 3 minutes)
+replay: replay-binary ## Repeat the run of TestRandomFaults with SEED (default 1) and FAULTS faults (default 20) exactly, and print the hash of its trace (the first build takes 3 minutes)
+	$(if $(SEED),,$(error SEED is empty. Set it to the seed that the failure printed))
 	@$(REPLAY_ENV) TEST_SEED=$(SEED) $(REPLAY_BINARY) -test.run '^TestRandomFaults$$' -test.v -test.timeout 15m
 
-swarm: replay-binary ## Run TestRandomFaults with RUNS seeds (default 500) that start at SEED, and check that the first one repeats exactly (45 minutes)
-	@$(REPLAY_ENV) GO='$(GO)' scripts/swarm.sh $(REPLAY_BINARY) $(SEED) $(RUNS)
+swarm: replay-binary ## Run TestRandomFaults with RUNS seeds (default 500) that start at SEED (default 1), each with FAULTS faults (default 20), and check that the first one repeats exactly (45 minutes)
+	@$(REPLAY_ENV) GO='$(GO)' scripts/swarm.sh $(REPLAY_BINARY) '$(SEED)' '$(RUNS)'
 
 sale: ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one active shard, on six, and on a cluster that grows and shrinks; BUYERS per drop (default 400)
 	@scripts/install.sh python3 postgresql

@@ -67,6 +67,10 @@ print_tables() {
 measure() {
   local part=$1 file=$results/${1//\//-} start=$SECONDS status=0 outcome=Passed duration
   run_part "$part" 2>&1 </dev/null | tee "$file.log" || status=1
+  if grep -aq '^testing: warning: no tests to run' "$file.log"; then # For go test, that is a success.
+    echo "The part \"$part\" selects no case. See bench/README.md for the names of the cases." | tee -a "$file.log" >&2
+    status=1
+  fi
   [ $status = 0 ] || outcome="**Failed, so the figures are not valid.** See $file.log. Ended"
   duration=$((SECONDS - start))
   {

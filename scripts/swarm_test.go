@@ -23,3 +23,14 @@ func TestSwarmReportsFailuresAndDifferentTraces(t *testing.T) {
 		}
 	}
 }
+
+func TestSwarmRejectsBadNumbers(t *testing.T) {
+	r := newRepository(t, "scripts/swarm.sh")
+	r.write("simulation", "#!/bin/sh\necho trace a\n")
+	for _, numbers := range []string{"3 0", "3 -1", "3 1.5", "3 abc", "3 ''", "08 1", "010 1", "-1 1", "abc 1", "'' 1"} {
+		output, err := r.run("GO=echo scripts/swarm.sh ./simulation " + numbers)
+		if err == nil || !strings.HasPrefix(output, "Cannot run") {
+			t.Errorf("with %s, the script printed %q and returned %v, want it to reject the numbers", numbers, output, err)
+		}
+	}
+}
