@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -51,9 +52,15 @@ type harness struct {
 	reg     *prometheus.Registry
 	log     *bytes.Buffer
 
-	injectedErr error         // If injectedErr is set, handlers return it without running.
-	injectPanic bool          // If injectPanic is set, handlers panic without running.
-	lastTimeout time.Duration // The time that the last handler had until its deadline, or 0.
+	injectedErr error // If injectedErr is set, handlers return it without running.
+	injectPanic bool  // If injectPanic is set, handlers panic without running.
+
+	lastTimeoutNanos atomic.Int64 // Some tests send requests concurrently.
+}
+
+// lastTimeout returns the time that the last handler had until its deadline, or 0.
+func (h *harness) lastTimeout() time.Duration {
+	return time.Duration(h.lastTimeoutNanos.Load())
 }
 
 // useEventLoops makes the harness serve requests through ServeAsync, as event loops do.
@@ -188,10 +195,11 @@ func (h *harness) interceptHandler(r *endpoint) {
 		return
 	}
 	r.handle = func(c *call) error {
-		h.lastTimeout = 0
+		var timeout time.Duration
 		if at, ok := c.ctx.Deadline(); ok {
-			h.lastTimeout = time.Until(at)
+			timeout = time.Until(at)
 		}
+		h.lastTimeoutNanos.Store(int64(timeout))
 		if h.injectPanic {
 			panic("the operation was told to panic")
 		}

@@ -79,8 +79,8 @@ func TestDelayedRequests(t *testing.T) {
 				}
 			}
 			w := serve(eventloop.Delay{QueueTime: 400 * time.Millisecond}, r[0], r[1], r[2])
-			if w.Code >= http.StatusBadRequest || h.lastTimeout != 600*time.Millisecond {
-				t.Errorf("%s returned %d and had %v left, want success and 600ms", r[1], w.Code, h.lastTimeout)
+			if w.Code >= http.StatusBadRequest || h.lastTimeout() != 600*time.Millisecond {
+				t.Errorf("%s returned %d and had %v left, want success and 600ms", r[1], w.Code, h.lastTimeout())
 			}
 		}
 		overloadtest.ExpectOnly(t, overload.SharedCounter(h.reg), overload.CPUQueue, 20)

@@ -215,8 +215,8 @@ func TestTimeout(t *testing.T) {
 				headers = append(headers, "X-Timeout-Ms: "+header)
 			}
 			h.do("GET", "/v1/reservations/"+unknownReservationID, "", headers...)
-			if h.lastTimeout != want {
-				t.Errorf("%q: the deadline was %s away, want %s", header, h.lastTimeout, want)
+			if h.lastTimeout() != want {
+				t.Errorf("%q: the deadline was %s away, want %s", header, h.lastTimeout(), want)
 			}
 		}
 	})
@@ -232,13 +232,13 @@ func TestReserveDeadline(t *testing.T) {
 			if strings.HasSuffix(path, "batch") {
 				body = `{"reservations":[` + body + `]}`
 			}
-			h.lastTimeout = 0
+			h.lastTimeoutNanos.Store(0)
 			h.do("POST", path, body).wantStatus(h.successStatus(path))
-			if h.lastTimeout != 0 {
-				t.Errorf("%s without X-Timeout-Ms has a deadline in %v, want none", path, h.lastTimeout)
+			if h.lastTimeout() != 0 {
+				t.Errorf("%s without X-Timeout-Ms has a deadline in %v, want none", path, h.lastTimeout())
 			}
 			h.do("POST", path, body, "X-Timeout-Ms: 700").wantStatus(h.successStatus(path))
-			if d := h.lastTimeout; d != 700*time.Millisecond {
+			if d := h.lastTimeout(); d != 700*time.Millisecond {
 				t.Errorf("%s has a deadline in %v, want 700 ms", path, d)
 			}
 		}

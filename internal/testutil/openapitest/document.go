@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 
@@ -18,10 +19,11 @@ import (
 // documentURL is the URL under which the document is registered with the schema compiler.
 const documentURL = "mem:///openapi.json"
 
-// Document is a parsed OpenAPI document with its schemas ready for use. It is not
-// safe for concurrent use.
+// Document is a parsed OpenAPI document with its schemas ready for use. It is safe for concurrent use.
 type Document struct {
-	Root    map[string]any
+	Root map[string]any
+
+	mu      sync.Mutex // It guards schemas, which caches what it compiles.
 	schemas *jsonschema.Compiler
 }
 
@@ -178,7 +180,9 @@ func (d *Document) matchMediaType(pointer, media string) string {
 
 // CheckSchema validates a JSON text against the schema at a pointer.
 func (d *Document) CheckSchema(pointer string, body []byte) error {
+	d.mu.Lock()
 	schema, err := d.schemas.Compile(documentURL + "#" + pointer)
+	d.mu.Unlock()
 	if err != nil {
 		return fmt.Errorf("compile the schema: %w", err)
 	}
