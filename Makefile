@@ -394,7 +394,11 @@ test-mysql: build ## Run the example shop's checkout with its MySQL schema on Ma
 ##@ Benchmarks
 .PHONY: bench bench-go bench-tls bench-aged bench-reports failover members
 
-PEERS_ENV = PEERS_ROUNDS=$(ROUNDS) PEERS_SECONDS=$(SECONDS) PEERS_BEFORE='$(abspath $(BEFORE))'
+# checked_value VARIABLE,PATTERN,DESCRIPTION returns the variable's value. It stops make if a value does not match the pattern.
+checked_value = $(if $($(1)),$(or $(shell echo '$($(1))' | grep -Ex '$(2)'),$(error $(1) is "$($(1))". Set it to $(3))))
+PEERS_ENV = PEERS_ROUNDS=$(call checked_value,ROUNDS,[1-9][0-9]*,a positive whole number) \
+	PEERS_SECONDS=$(call checked_value,SECONDS,[1-9][0-9]*(\.[0-9]+)?|0?\.0*[1-9][0-9]*,a positive number without a unit) \
+	PEERS_BEFORE='$(abspath $(BEFORE))'
 
 bench: ## Measure all figures of docs/evaluating/performance.md, and save them in bin/bench (about an hour, requires root); PART="clients cpu" runs only these parts, which bench/README.md lists
 	@$(PEERS_ENV) GO='$(GO)' bench/parts.sh $(foreach part,$(PART),'$(part)')

@@ -6,10 +6,12 @@
 # The results are stored per commit. Each part has a log, and a Markdown file with its duration and its tables. The
 # report joins those files, so it includes the parts that earlier calls ran on the same commit.
 set -uo pipefail
+shopt -s nullglob
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 
 published_parts=(clients tail sustained patterns overload failover growth cpu memory aged)
 other_parts=(crowds shards builds sales long)
+parts_without_cases=(failover memory aged builds)
 
 # A setting that is meant for the compiler must not reach the measured servers.
 unset GOGC GOMEMLIMIT
@@ -68,8 +70,9 @@ measure() {
   local part=$1 file=$results/${1//\//-} start=$SECONDS status=0 outcome=Passed duration
   run_part "$part" 2>&1 </dev/null | tee "$file.log" || status=1
   if grep -aq '^testing: warning: no tests to run' "$file.log"; then # For go test, that is a success.
-    echo "The part \"$part\" selects no case. See bench/README.md for the names of the cases." | tee -a "$file.log" >&2
-    status=1
+    echo "The part \"$part\" selects no case. See bench/README.md for the names of the cases." >&2
+    rm "$file.log"
+    return 1
   fi
   [ $status = 0 ] || outcome="**Failed, so the figures are not valid.** See $file.log. Ended"
   duration=$((SECONDS - start))
@@ -91,11 +94,21 @@ print_machine() {
   echo "Commit $commit with $("${GO:-go}" env GOVERSION), on ${cpu_model:-$(uname -m)} with $(nproc) cores, $memory GiB of memory and $(uname -sr)."
 }
 
+# is_in WORD LIST... reports whether the list has the word.
+is_in() {
+  grep -qFx -- "$1" <(printf '%s\n' "${@:2}")
+}
+
 parts=("$@")
 [ $# != 0 ] || parts=("${published_parts[@]}")
 for part in "${parts[@]}"; do
-  if [[ " ${published_parts[*]} ${other_parts[*]} " != *" ${part%%/*} "* ]]; then
+  name=${part%%/*}
+  if ! is_in "$name" "${published_parts[@]}" "${other_parts[@]}"; then
     echo "Unknown part \"$part\". Choose from: ${published_parts[*]} ${other_parts[*]}" >&2
+    exit 2
+  fi
+  if [ "$part" != "$name" ] && is_in "$name" "${parts_without_cases[@]}"; then
+    echo "The part \"$name\" has no cases. Use PART=$name." >&2
     exit 2
   fi
 done
@@ -110,7 +123,7 @@ failed=()
 for part in "${parts[@]}"; do
   echo "$(date +%H:%M) Running the part $part"
   measure "$part" || failed+=("$part")
-  { print_machine; echo; cat "$results"/*.part.md; } >"$results/report.md"
+  { print_machine; echo; cat /dev/null "$results"/*.part.md; } >"$results/report.md" # There may be no section yet.
 done
 
 echo

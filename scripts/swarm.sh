@@ -10,7 +10,7 @@ binary=$1 first_seed=$2 count=$3
 
 # The shell would read a number with a leading zero as octal, and skip the loop below for most other slips.
 if [[ ! $first_seed =~ ^(0|[1-9][0-9]{0,17})$ || ! $count =~ ^[1-9][0-9]{0,8}$ ]]; then
-  echo "Cannot run RUNS='$count' seeds from SEED='$first_seed'. Use whole numbers without leading zeros, and at least one run." >&2
+  echo "Cannot run RUNS='$count' seeds from SEED='$first_seed'. Use whole numbers without leading zeros, a seed of at most 18 digits, and at least one run." >&2
   exit 2
 fi
 
