@@ -318,8 +318,8 @@ func TestFailedNodeClosesAtOnce(t *testing.T) {
 		}
 		start := time.Now()
 		must(t, leader.Close(context.Background()))
-		if took := time.Since(start); took > 2*closeTimeoutAfterFatalError {
-			t.Errorf("Close took %v, want at most %v", took, 2*closeTimeoutAfterFatalError)
+		if took := time.Since(start); took > 2*closeGracePeriod {
+			t.Errorf("Close took %v, want at most %v", took, 2*closeGracePeriod)
 		}
 	})
 }

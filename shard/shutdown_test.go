@@ -62,8 +62,40 @@ func TestCloseReportsHungDisk(t *testing.T) {
 		if err := old.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("the second Close returned %v, want DeadlineExceeded", err)
 		}
-		assertContains(t, err.Error(), "shard 0 did not shut down", "the disk has not responded for 3s", "check the disk")
+		assertContains(t, err.Error(), "shard 0 did not shut down", "the disk has not responded for 4s", "check the disk")
 	})
+}
+
+// TestHealthyNodeClosesAfterDeadline closes a leader whose followers respond to heartbeats, but cannot write. Its pending
+// work uses up the whole deadline, which must not make the node report that it is stuck.
+func TestHealthyNodeClosesAfterDeadline(t *testing.T) {
+	for _, timeout := range []time.Duration{0, time.Second, 5 * time.Second} {
+		t.Run(timeout.String(), func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
+				c := newTestCluster(t, 3, 1, nil)
+				c.startAll()
+				defer c.stopAll()
+				leader := c.waitForLeader(0)
+				delete(c.nodes, string(leader.ID()))
+				for name := range c.nodes {
+					c.disks[name].StallSyncs(true)
+					defer c.disks[name].StallSyncs(false)
+				}
+				go leader.Dispatcher().ProposeAndWait(t.Context(), 0, putSKU("a", 1).AppendTo(nil))
+				go func() { _ = leader.replicas.all()[0].group.Barrier(t.Context()) }() // As for a strong read.
+				<-time.After(100 * time.Millisecond)
+
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				defer cancel()
+				if err := leader.Close(ctx); err != nil {
+					t.Errorf("Close returned %v, want nil", err)
+				}
+				if ctx.Err() == nil {
+					t.Error("Close returned before its deadline, so no work was pending")
+				}
+			})
+		})
+	}
 }
 
 // hungSpaceDisk is a disk that does not report its space while hung is set, until released is closed.
@@ -136,7 +168,7 @@ func TestCloseEndsWithItsContext(t *testing.T) {
 		defer cancel()
 		began := time.Now()
 		err := n.Close(ctx)
-		if took, want := time.Since(began), time.Second+closeGracePeriod; !errors.Is(err, context.DeadlineExceeded) || took != want {
+		if took, want := time.Since(began), time.Second+closeGracePeriod+stuckReportTimeout; !errors.Is(err, context.DeadlineExceeded) || took != want {
 			t.Errorf("Close returned %v after %v, want DeadlineExceeded after %v", err, took, want)
 		}
 		time.Sleep(time.Minute) // The shutdown completes in the background.
