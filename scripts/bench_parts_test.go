@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestBenchRejectsSlips checks that a mistyped part or setting fails, and leaves no section in the report.
-func TestBenchRejectsSlips(t *testing.T) {
+// TestBenchRejectsInvalidArguments checks that a mistyped part or setting fails, and leaves no section in the report.
+func TestBenchRejectsInvalidArguments(t *testing.T) {
 	needTools(t, "make")
 	r := newRepository(t, "Makefile", "bench/parts.sh")
 	r.write("go", `#!/bin/sh
