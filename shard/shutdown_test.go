@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"stockade/internal/testutil/memnet"
 	"stockade/internal/testutil/simtime"
 	"stockade/shard/storage/wal"
@@ -63,6 +65,29 @@ func TestCloseReportsHungDisk(t *testing.T) {
 			t.Errorf("the second Close returned %v, want DeadlineExceeded", err)
 		}
 		assertContains(t, err.Error(), "shard 0 did not shut down", "the disk has not responded for 4s", "check the disk")
+	})
+}
+
+// TestCloseReportsHungLog closes a node whose replicas stop in time, while a write to their log never returns.
+func TestCloseReportsHungLog(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, 1, nil)
+		c.startAll()
+		n := c.waitForLeader(0)
+		must(t, n.replica(0).close(t.Context()))
+		c.disks["n1"].StallSyncs(true)
+		last, err := n.wal.Log(0).LastIndex()
+		must(t, err)
+		go func() { _ = n.wal.Log(0).StoreLog(&raft.Log{Index: last + 1, Term: 100, Type: raft.LogNoop}) }()
+		<-time.After(100 * time.Millisecond)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := n.Close(ctx); !errors.Is(err, wal.ErrHung) {
+			t.Errorf("Close returned %v, want wal.ErrHung", err)
+		}
+		c.disks["n1"].StallSyncs(false)
+		<-time.After(time.Second) // The log closes in the background.
 	})
 }
 
