@@ -83,9 +83,11 @@ func TestCloseReportsHungLog(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := n.Close(ctx); !errors.Is(err, wal.ErrHung) {
-			t.Errorf("Close returned %v, want wal.ErrHung", err)
+		err = n.Close(ctx)
+		if !errors.Is(err, wal.ErrHung) {
+			t.Fatalf("Close returned %v, want wal.ErrHung", err)
 		}
+		assertContains(t, err.Error(), "the write-ahead log did not close")
 		c.disks["n1"].StallSyncs(false)
 		<-time.After(time.Second) // The log closes in the background.
 	})
