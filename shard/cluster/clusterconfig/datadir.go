@@ -68,7 +68,12 @@ type dataDir struct {
 	lock    *os.File
 	id      identity
 	watcher *filewatch.Watcher // nil until Manager.WatchFiles is called.
+
+	isClosed bool // It is guarded by Manager.clusterFileMu.
 }
+
+// errDirClosed rejects a write after the lock was released, because another node may be using the directory.
+var errDirClosed = errors.New("the data directory is closed")
 
 // openDataDir locks a data directory and reads its identity, or creates the identity on the first start. If it
 // fails, the existing data is unchanged.
@@ -205,6 +210,9 @@ func (d *dataDir) checkEmpty() error {
 // saveCluster writes cluster.json durably. If the file was removed or replaced, saveCluster writes nothing and succeeds.
 // The node then stops its replicas, but still needs new revisions in memory, for example to reject a revoked token.
 func (d *dataDir) saveCluster(c clusterJSON) error {
+	if d.isClosed {
+		return errDirClosed
+	}
 	path := d.filePath(clusterFile)
 	err := d.watcher.Replace(path, func() error { return writeJSON(path, c) })
 	if err != nil && !filewatch.IsLoss(err) {
@@ -217,7 +225,10 @@ func (d *dataDir) saveCluster(c clusterJSON) error {
 func (d *dataDir) filePath(name string) string { return filepath.Join(d.path, name) }
 
 // close unlocks the directory.
-func (d *dataDir) close() error { return d.lock.Close() }
+func (d *dataDir) close() error {
+	d.isClosed = true
+	return d.lock.Close()
+}
 
 func newIncarnation() string {
 	var b [incarnationBytes]byte

@@ -371,7 +371,10 @@ func (m *Manager) Adopt(c *Cluster) (adopted bool, err error) {
 		return false, err
 	}
 	if !c.differsOnlyInLeadership(current) {
-		if err := m.saveIfNewer(c); err != nil {
+		switch err := m.saveIfNewer(c); {
+		case errors.Is(err, errDirClosed): // A request can outlive the node, which gets c after its next start.
+			return false, nil
+		case err != nil:
 			return false, err
 		}
 	}
@@ -448,5 +451,9 @@ func (m *Manager) Address() string {
 	return ""
 }
 
-// Close unlocks the data directory.
-func (m *Manager) Close() error { return m.dir.close() }
+// Close waits for a running write to cluster.json, prevents further ones, and unlocks the data directory.
+func (m *Manager) Close() error {
+	m.clusterFileMu.Lock()
+	defer m.clusterFileMu.Unlock()
+	return m.dir.close()
+}

@@ -551,3 +551,26 @@ func TestAdoptDefersOnlyLeadershipChanges(t *testing.T) {
 		}
 	})
 }
+
+// TestClosedManagerAdoptsNothing covers a cluster change that ends after the node has closed. Another node may use the data
+// directory by then. It would take a write to cluster.json for a loss of that file, and stop its replicas.
+func TestClosedManagerAdoptsNothing(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1")
+		node, err := h.start(h.config("n1"), "n1", h.net.Host("n1"))
+		check(t, err)
+		next := mustChange(t, node.Cluster(), Change{Op: StopOrResumeSales, StopSales: true})
+		node.stop(t)
+		before := dirContents(t, node.dir.path)
+
+		if adopted, err := node.Adopt(next); adopted || err != nil {
+			t.Errorf("Adopt returned %v and %v, want false and nil", adopted, err)
+		}
+		if err := node.MarkRaftGroupsBootstrapped(); err == nil {
+			t.Error("MarkRaftGroupsBootstrapped succeeded, want an error")
+		}
+		if dirContents(t, node.dir.path) != before {
+			t.Error("the data directory has changed after Close")
+		}
+	})
+}
