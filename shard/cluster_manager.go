@@ -244,7 +244,7 @@ func (m *clusterManager) fetchConfig(ctx context.Context, from clusterconfig.Pee
 }
 
 // adoptConfig switches to the configuration c if it is newer than the node's own. Any error is fatal for the node,
-// for example if the node is no longer a member.
+// for example if the node is no longer a member. The exception is a request that ends after the node has closed.
 func (m *clusterManager) adoptConfig(c *clusterconfig.Cluster) error {
 	m.adoptMu.Lock()
 	defer m.adoptMu.Unlock()
@@ -258,7 +258,7 @@ func (m *clusterManager) adoptConfig(c *clusterconfig.Cluster) error {
 	if err == nil && c.Format > old.Format {
 		m.log.Info("cluster format upgraded; rollback to older versions is no longer possible", "format", c.Format)
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, clusterconfig.ErrClosed) {
 		m.fatal(err)
 	}
 	if adopted {

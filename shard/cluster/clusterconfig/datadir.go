@@ -72,8 +72,8 @@ type dataDir struct {
 	isClosed bool // It is guarded by Manager.clusterFileMu.
 }
 
-// errDirClosed rejects a write after the lock was released, because another node may be using the directory.
-var errDirClosed = errors.New("the data directory is closed")
+// ErrClosed rejects a write after the lock was released, because another node may be using the directory.
+var ErrClosed = errors.New("the data directory is closed")
 
 // openDataDir locks a data directory and reads its identity, or creates the identity on the first start. If it
 // fails, the existing data is unchanged.
@@ -209,9 +209,10 @@ func (d *dataDir) checkEmpty() error {
 
 // saveCluster writes cluster.json durably. If the file was removed or replaced, saveCluster writes nothing and succeeds.
 // The node then stops its replicas, but still needs new revisions in memory, for example to reject a revoked token.
+// After close, it returns ErrClosed.
 func (d *dataDir) saveCluster(c clusterJSON) error {
 	if d.isClosed {
-		return errDirClosed
+		return ErrClosed
 	}
 	path := d.filePath(clusterFile)
 	err := d.watcher.Replace(path, func() error { return writeJSON(path, c) })

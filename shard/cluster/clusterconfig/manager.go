@@ -356,7 +356,7 @@ func (m *Manager) Cluster() *Cluster {
 
 // Adopt switches to the configuration c if it is a newer revision, and reports whether it did. It saves c to disk
 // before publishing it, so no data is written in a new format before the format is recorded. It returns ErrRemoved
-// if this node is not a member of c.
+// if this node is not a member of c, and ErrClosed if it would have to save c after Close.
 //
 // A revision that only moves leadership is published without a write, so that draining a node does not wait for the
 // node's disk. Call Save later.
@@ -371,10 +371,7 @@ func (m *Manager) Adopt(c *Cluster) (adopted bool, err error) {
 		return false, err
 	}
 	if !c.differsOnlyInLeadership(current) {
-		switch err := m.saveIfNewer(c); {
-		case errors.Is(err, errDirClosed): // A request can outlive the node, which gets c after its next start.
-			return false, nil
-		case err != nil:
+		if err := m.saveIfNewer(c); err != nil {
 			return false, err
 		}
 	}

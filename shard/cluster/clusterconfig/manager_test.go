@@ -3,6 +3,7 @@ package clusterconfig
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -563,13 +564,31 @@ func TestClosedManagerAdoptsNothing(t *testing.T) {
 		node.stop(t)
 		before := dirContents(t, node.dir.path)
 
-		if adopted, err := node.Adopt(next); adopted || err != nil {
-			t.Errorf("Adopt returned %v and %v, want false and nil", adopted, err)
+		if adopted, err := node.Adopt(next); adopted || !errors.Is(err, ErrClosed) {
+			t.Errorf("Adopt returned %v and %v, want false and ErrClosed", adopted, err)
 		}
-		if err := node.MarkRaftGroupsBootstrapped(); err == nil {
-			t.Error("MarkRaftGroupsBootstrapped succeeded, want an error")
+		if err := node.MarkRaftGroupsBootstrapped(); !errors.Is(err, ErrClosed) {
+			t.Errorf("MarkRaftGroupsBootstrapped returned %v, want ErrClosed", err)
 		}
 		if dirContents(t, node.dir.path) != before {
+			t.Error("the data directory has changed after Close")
+		}
+	})
+}
+
+// TestCloseDuringAdopt checks that a concurrent write ends before Close returns, or does not happen at all.
+func TestCloseDuringAdopt(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newTestNetwork(t, "n1")
+		node, err := h.start(h.config("n1"), "n1", h.net.Host("n1"))
+		check(t, err)
+		next := mustChange(t, node.Cluster(), Change{Op: StopOrResumeSales, StopSales: true})
+		var adopting sync.WaitGroup
+		adopting.Go(func() { _, _ = node.Adopt(next) })
+		node.stop(t)
+		afterClose := dirContents(t, node.dir.path)
+		adopting.Wait()
+		if dirContents(t, node.dir.path) != afterClose {
 			t.Error("the data directory has changed after Close")
 		}
 	})
