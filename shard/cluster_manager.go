@@ -243,8 +243,8 @@ func (m *clusterManager) fetchConfig(ctx context.Context, from clusterconfig.Pee
 	}
 }
 
-// adoptConfig switches to the configuration c if it is newer than the node's own. Any error is fatal for the node,
-// for example if the node is no longer a member. The exception is a request that ends after the node has closed.
+// adoptConfig switches to the configuration c if it is newer than the node's own. Any error other than
+// clusterconfig.ErrClosed is fatal for the node, for example if the node is no longer a member.
 func (m *clusterManager) adoptConfig(c *clusterconfig.Cluster) error {
 	m.adoptMu.Lock()
 	defer m.adoptMu.Unlock()
@@ -284,7 +284,7 @@ func (m *clusterManager) run(ctx context.Context) {
 			if c, err := m.committedConfig(r); err != nil {
 				m.fatal(err)
 			} else {
-				_ = m.adoptConfig(c) // adoptConfig reports its error as fatal.
+				_ = m.adoptConfig(c) // adoptConfig itself reports a fatal error.
 			}
 		}
 		m.applyMinLogTime() // A replica may have been opened after the configuration was adopted.
