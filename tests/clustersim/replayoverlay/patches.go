@@ -29,6 +29,9 @@ var runtimePatch = overlay.Patch{Addition: runtimeAddition, Edits: []overlay.Edi
 		File: "time.go", From: "t.rand = cheaprand()",
 		To: "if replay.isOn { t.rand = uint32(nextReplayNumber(&replay.order)) } else { t.rand = cheaprand() }",
 	},
+	// A select would start its timers in the order of their addresses, which would decide which number each timer gets.
+	{File: "select.go", From: "\tblockTimerChan(c)"},
+	insertBefore("select.go", "// wait for someone to wake us up", "blockTimersInPollOrder(scases, pollorder) "),
 
 	// Real time preempts nothing, not even a system call, and does not decide which goroutine gets a mutex.
 	insertBefore("proc.go", "retake(now) != 0", "!replay.isOn && "),

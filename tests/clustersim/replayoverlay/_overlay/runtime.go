@@ -35,6 +35,15 @@ func limitReplayHandoffs(pp *p) {
 	}
 }
 
+// blockTimersInPollOrder starts the timers of a select that is about to wait.
+func blockTimersInPollOrder(cases []scase, pollOrder []uint16) {
+	for _, i := range pollOrder {
+		if c := cases[i].c; c.timer != nil {
+			blockTimerChan(c)
+		}
+	}
+}
+
 // nextReplayNumber advances a counter, and returns its hash.
 //
 //go:nosplit
