@@ -3,10 +3,13 @@
 #
 # Usage: swarm.sh TEST_BINARY FIRST_SEED COUNT
 #
-# The script first checks that two runs of the first seed have the same trace. It continues after a failed seed, and prints
-# the whole log only of failures. It succeeds if all seeds passed.
+# Each of the first seeds runs twice, and must have the same trace both times. The script continues after a failed seed, and
+# prints the whole log only of failures. It succeeds if all seeds passed.
 set -uo pipefail
 binary=$1 first_seed=$2 count=$3
+
+# A source of chance can affect only a few seeds, so one repeated seed would not reveal it.
+repeated_count=20
 
 # The shell would read a number with a leading zero as octal, and skip the loop below for most other slips.
 if [[ ! $first_seed =~ ^(0|[1-9][0-9]{0,17})$ || ! $count =~ ^[1-9][0-9]{0,8}$ ]]; then
@@ -24,9 +27,8 @@ run_seed() {
 
 print_trace() { grep -aEo 'trace [0-9a-f]+' <<<"$1"; }
 
-first_trace=$(print_trace "$(run_seed "$first_seed")")
 failed_seeds=()
-is_repeatable=true
+unrepeatable_seeds=()
 for ((seed = first_seed; seed < first_seed + count; seed++)); do
   result=passed
   if ! log=$(run_seed "$seed"); then
@@ -36,8 +38,8 @@ for ((seed = first_seed; seed < first_seed + count; seed++)); do
   fi
   trace=$(print_trace "$log")
   echo "Seed $seed $result (${trace:-no trace}, $version)"
-  if ((seed == first_seed)) && [[ -z $trace || $trace != "$first_trace" ]]; then
-    is_repeatable=false
+  if ((seed < first_seed + repeated_count)) && [[ -z $trace || $trace != "$(print_trace "$(run_seed "$seed")")" ]]; then
+    unrepeatable_seeds+=("$seed")
   fi
 done
 
@@ -45,8 +47,7 @@ echo "${#failed_seeds[@]} of $count seeds failed ($version)."
 for seed in ${failed_seeds[@]+"${failed_seeds[@]}"}; do
   echo "To repeat a failure: make replay SEED=$seed FAULTS=${CLUSTERSIM_FAULTS:-20}"
 done
-if [ $is_repeatable = false ]; then
-  echo "Seed $first_seed did not give the same trace twice. To find the cause, compare the files that CLUSTERSIM_TRACE=FILE writes."
-  exit 1
-fi
-[ ${#failed_seeds[@]} = 0 ]
+for seed in ${unrepeatable_seeds[@]+"${unrepeatable_seeds[@]}"}; do
+  echo "Seed $seed did not give the same trace twice. To find the cause, compare the files that CLUSTERSIM_TRACE=FILE writes."
+done
+[ ${#failed_seeds[@]} = 0 ] && [ ${#unrepeatable_seeds[@]} = 0 ]
