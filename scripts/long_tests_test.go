@@ -9,13 +9,13 @@ import (
 // standInSteps replaces the long tests with targets that print what the real ones would.
 const standInSteps = `
 long-tests:
-	@ONLY='$(ONLY)' scripts/long-tests.sh fails passes no-history no-tool skips fails-too renamed test-paused
+	@ONLY='$(ONLY)' scripts/long-tests.sh fails passes uncommitted no-tool skips fails-too renamed test-paused
 fails:
 	@echo "the cause, with seed $$TEST_SEED."; false
 passes:
 	@printf '%s\n' '=== RUN   TestSale' '--- PASS: TestSale (1.00s)' 'It ran for $(MINUTES) minutes.'
-no-history:
-	@git rev-parse HEAD >.git/shallow; scripts/require.sh history
+uncommitted:
+	@touch new.txt; scripts/require.sh committed
 no-tool:
 	@mkdir tools && ln -s "$$(command -v bash)" "$$(command -v dirname)" tools
 	@PATH=$$PWD/tools scripts/install.sh conda dotnet dotnet
@@ -58,7 +58,7 @@ func TestLongTestsReportEveryStep(t *testing.T) {
 	r.expectSummary("make long-tests", false,
 		`FAILED +fails .*/fails\.log`,
 		`passed +passes `,
-		`not run +no-history .* requires the whole Git history`,
+		`not run +uncommitted .* Commit your changes first`,
 		`not run +no-tool .* requires micromamba`,
 		`not run +skips .* TestA/php was skipped: PHP is missing$`,
 		`FAILED +fails-too `,

@@ -3,7 +3,6 @@
 #
 # Usage:
 #   require.sh root       the user is root, and may create namespaces
-#   require.sh history    the clone has the whole Git history
 #   require.sh committed  the clone has no uncommitted changes
 #   require.sh url URL    the URL can be downloaded
 set -eu
@@ -17,10 +16,6 @@ case ${1:-} in
   root)
     [ "$(id -u)" = 0 ] || cannot_run "this test requires root."
     error=$(unshare --net --mount true 2>&1) || cannot_run "this test requires network and mount namespaces ($error)."
-    ;;
-  history)
-    [ "$(git rev-parse --is-shallow-repository)" = false ] ||
-      cannot_run "this test requires the whole Git history. Run: git fetch --unshallow"
     ;;
   committed)
     [ -z "$(git status --porcelain)" ] || cannot_run "this test checks the last commit. Commit your changes first."

@@ -40,7 +40,7 @@ jobs:
     steps:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
-          fetch-depth: 0 # The upgrade tests build the releases from the history.
+          fetch-depth: 0 # The upgrade test builds the previous release from the history.
           persist-credentials: false
       - name: Give the runner's directories to root
         # Git rejects a repository of another user, and Podman rejects such a home directory.

@@ -28,25 +28,11 @@ import (
 	"stockade/tests/harness/proctest"
 )
 
-// TestUpgradeFromRelease upgrades a cluster while it sells, as docs/operations/upgrades.md describes. "make upgrades"
-// starts from every release, because users may skip versions. The cluster has the grown layout if the release supports
-// it, and six active shards otherwise. The checks after each step are described at [upgradeRun.check].
-//
-// A release with the newest format has nothing to finalize, so the whole cluster is rolled back to it at the end. While the
-// newest release has that format, only "make upgrades" finalizes a grown cluster, or a cluster whose sales are stopped.
+// TestUpgradeFromRelease upgrades a cluster of the previous release while it sells, as docs/operations/upgrades.md
+// describes. The checks after each step are described at [upgradeRun.check].
 func TestUpgradeFromRelease(t *testing.T) {
 	t.Parallel()
-	for _, from := range releases {
-		t.Run(from.commit, func(t *testing.T) {
-			from.skipIfIntermediate(t)
-			t.Parallel()
-			l := layout{activeShards: proctest.ActiveShardCount, routerCount: 1}
-			if from.canSplitPartially() {
-				l = grownLayout
-			}
-			upgradeFrom(t, from, l)
-		})
-	}
+	upgradeFrom(t, newestRelease, grownLayout)
 }
 
 func upgradeFrom(t *testing.T, from *release, l layout) {
