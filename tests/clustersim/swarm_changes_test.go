@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"stockade/raftfsm/format"
 	"stockade/shard"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
@@ -27,7 +26,7 @@ func (s *swarm) planChanges() (changes []clusterChange) {
 		}
 		procedures = append(procedures, procedure)
 	}
-	if s.plan.format != format.Newest {
+	if s.plan.upgrades {
 		procedures = append(procedures, s.upgradeProcedure())
 	}
 	if s.plan.splitTo != 0 {
@@ -130,7 +129,7 @@ func (s *swarm) upgradeProcedure() []clusterChange {
 	install := func(*rand.Rand) func() {
 		s.logf("the new version is installed")
 		for _, h := range s.hosts {
-			h.newestFormat = format.Newest
+			h.newestFormat = nextFormat
 			oldNodes = append(oldNodes, h.runningNode())
 		}
 		return func() {}

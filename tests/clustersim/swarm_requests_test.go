@@ -1,14 +1,12 @@
 package clustersim
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"sync"
 	"time"
 
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -20,8 +18,7 @@ func (s *swarm) send(req httpRequest) httpResponse {
 	for deadline := time.Now().Add(retryTimeout); !s.t.Failed(); sleepUpTo(s.rand, 200*time.Millisecond) {
 		h := s.randomEntryPoint(s.rand)
 		resp, err := s.sendOnce(h, req)
-		needsUpgrade := s.plan.format != format.Newest && bytes.Contains(resp.body, []byte("finalize the upgrade"))
-		isFinal := err == nil && (resp.status < http.StatusInternalServerError && resp.status != http.StatusTooManyRequests || needsUpgrade)
+		isFinal := err == nil && resp.status < http.StatusInternalServerError && resp.status != http.StatusTooManyRequests
 		switch {
 		case isFinal && s.rand.Float64() >= lostResponseRate:
 			return resp

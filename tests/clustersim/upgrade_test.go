@@ -19,6 +19,10 @@ import (
 	"stockade/shard/storage/wal"
 )
 
+// nextFormat follows the oldest format that a cluster can use. Until this release defines that format, it differs only in
+// its number.
+const nextFormat = format.OldestServed + 1
+
 // TestRollingUpgrade upgrades each host of a cluster under load to a version that supports a newer format. That
 // format differs only in its number, which is enough to make the old version exit if it ever reads it.
 //
