@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,6 +28,7 @@ import (
 	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm/format"
 	"stockade/router"
+	"stockade/router/api"
 	"stockade/router/history"
 	"stockade/router/httpapi"
 	"stockade/shard"
@@ -63,6 +65,7 @@ func (r *release) fixtureShards() (total, active int) {
 
 // TestReleaseFixtures opens a data directory and restores a backup that the binary of each release wrote. The current
 // version must return the same responses as the release did, and complete the scenarios that the release began.
+// The node raises a format that it does not serve when it starts.
 // The test runs in virtual time, from the moment when the release stopped, so the fixtures never expire.
 func TestReleaseFixtures(t *testing.T) {
 	suite.Require(t, suite.Full)
@@ -72,11 +75,15 @@ func TestReleaseFixtures(t *testing.T) {
 				expectLogTails(t, r, filepath.Join(dir, fixtureDataDir))
 				node := openVirtualNode(t, r, filepath.Join(dir, fixtureDataDir))
 				driver := node.serve(t, manifest.Runs)
-				if got := node.Cluster().Format; got != r.format {
-					t.Errorf("the cluster uses format %d before the upgrade is finalized, want %d", got, r.format)
+				served := max(r.format, format.OldestServed)
+				if got := node.Cluster().Format; got != served {
+					t.Errorf("the cluster uses format %d after the start, want %d", got, served)
+				}
+				if r.format < format.Version6 {
+					showCurrentStateInReplays(t, manifest.Calls)
 				}
 				expectSameResponses(driver, manifest.Calls, changedFields[r.format])
-				driver.advance(r.format)
+				driver.advance(served)
 				_, err := node.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.UpgradeFormat, Format: format.Newest})
 				noError(t, err)
 				driver.advance(format.Newest)
@@ -88,9 +95,9 @@ func TestReleaseFixtures(t *testing.T) {
 			withFixture(t, r.fixturePath(), func(t *testing.T, dir string, manifest *releaseManifest) {
 				node := openVirtualNode(t, r, filepath.Join(dir, "restored"))
 				driver := node.serve(t, restoreFixtureBackup(t, dir, manifest, node.Restore))
-				// The restored cluster uses the newest format, in which a replay shows the current lines of a sale.
+				// The replays follow in retryAll.
 				reads := slices.DeleteFunc(manifest.Calls, func(c recordedCall) bool { return c.Method != http.MethodGet })
-				expectSameResponses(driver, reads, slices.Concat(changedFields[r.format], convertedFields[r.format]))
+				expectSameResponses(driver, reads, changedFields[r.format])
 				driver.finish()
 				driver.retryAll()
 			})
@@ -265,6 +272,38 @@ func expectSameResponses(driver *scenarioDriver, calls []recordedCall, ignored [
 	}
 }
 
+// showCurrentStateInReplays changes the recorded replays of formats 3 to 5, which showed the reservation as it was created.
+// A replay now has the current lines of a sale, and shows that a waitlist entry has received its offer. The release's own
+// read of the reservation provides both.
+func showCurrentStateInReplays(t *testing.T, calls []recordedCall) {
+	t.Helper()
+	reads := make(map[string]api.Reservation) // by path
+	for _, c := range calls {
+		if c.Method == http.MethodGet && strings.HasPrefix(c.Path, "/v1/reservations/") {
+			var current api.Reservation
+			noError(t, json.Unmarshal(c.Response, &current))
+			reads[c.Path] = current
+		}
+	}
+	for i, c := range calls {
+		current, wasRead := reads["/v1/reservations/"+c.field("id")]
+		if !wasRead || c.Path != "/v1/reservations" && c.Path != "/v1/waitlist" {
+			continue
+		}
+		var replay map[string]any
+		noError(t, json.Unmarshal(c.Response, &replay))
+		if current.Status == api.StatusConfirmed {
+			replay["lines"] = current.Lines
+		}
+		if current.Status != api.StatusWaiting {
+			replay["status"] = api.StatusReserved
+		}
+		var err error
+		calls[i].Response, err = json.Marshal(replay)
+		noError(t, err)
+	}
+}
+
 func hasStockLevels(response []byte) bool {
 	return bytes.Contains(response, []byte(`"on_hand"`)) || bytes.Contains(response, []byte(`"available"`))
 }
@@ -274,15 +313,9 @@ func hasStockLevels(response []byte) bool {
 var volatileFields = []string{"as_of", "effective_at", "buckets", "shards"}
 
 // changedFields lists, by format, the fields that may differ from the responses of a release. The format 4 release
-// omits shipments by time from "shipped".
+// omits shipments by time from "shipped". Converting its pre-orders assigns stock to them, which changes "backordered".
 var changedFields = map[format.Version][]string{
-	format.Version4: {"shipped"},
-}
-
-// convertedFields lists the fields that may also differ once the cluster uses the newest format. Converting the
-// pre-orders of format 4 assigns stock to them.
-var convertedFields = map[format.Version][]string{
-	format.Version4: {"backordered"},
+	format.Version4: {"shipped", "backordered"},
 }
 
 // firstDifference returns an error for a JSON value that is different or missing in got, or nil if there is none.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -24,8 +23,8 @@ var errOtherCluster = errors.New("it belongs to another cluster")
 // returns when all members have responded or ctx ends.
 //
 // It returns an error if more than half of the other members reject the node. The data directory then belongs to
-// another cluster or to a replaced node. A rejection by a minority is ignored, because those members may be the
-// misconfigured ones.
+// another cluster or to a replaced node, or its format was raised while the others kept an old one. A rejection by a
+// minority is ignored, because those members may be the misconfigured ones.
 //
 // Safety does not depend on this check, because nodes of different clusters reject each other's connections anyway.
 // Its purpose is that an isolated node exits with a clear error.
@@ -34,7 +33,7 @@ func (m *Manager) ConfirmMembership(ctx context.Context) error {
 		return nil
 	}
 	cluster, _ := m.formation.result()
-	others := slices.DeleteFunc(cluster.Peers(m.cfg.InitialPeers), func(p Peer) bool { return p.ID == m.cfg.NodeID })
+	others := m.otherMembers(cluster)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var mu sync.Mutex
@@ -63,13 +62,13 @@ func (m *Manager) ConfirmMembership(ctx context.Context) error {
 }
 
 // confirmWithPeer sends hello messages to p until p responds or ctx ends. It returns an error only if p rejects
-// this node or belongs to another cluster.
+// this node, belongs to another cluster, or uses a format that this release only reads.
 func (m *Manager) confirmWithPeer(ctx context.Context, cluster string, p Peer) error {
 	pause := confirmRetryInterval
 	for {
 		resp, err := m.sendHello(ctx, p)
 		if err == nil {
-			return checkSameCluster(cluster, p.ID, resp)
+			return checkPeerCluster(cluster, p.ID, resp)
 		}
 		if rejection, ok := errors.AsType[*RejectedError](err); ok {
 			return rejection
@@ -85,11 +84,15 @@ func (m *Manager) confirmWithPeer(ctx context.Context, cluster string, p Peer) e
 	}
 }
 
-// checkSameCluster returns an error if resp shows that the node id belongs to another cluster. A missing or invalid
-// configuration proves nothing, and causes no error.
-func checkSameCluster(cluster string, id shardrpc.NodeID, resp *response) error {
-	if c := resp.Cluster; c != nil && resp.ID == id && c.validate("its cluster configuration") == nil && c.ID != cluster {
+// checkPeerCluster returns an error if resp shows that the node id belongs to another cluster, or uses a format that this
+// release only reads. A missing or invalid configuration proves nothing, and causes no error.
+func checkPeerCluster(cluster string, id shardrpc.NodeID, resp *response) error {
+	c := resp.Cluster
+	if c == nil || resp.ID != id || c.validate("its cluster configuration") != nil {
+		return nil
+	}
+	if c.ID != cluster {
 		return fmt.Errorf("%w (%s)", errOtherCluster, c.ID)
 	}
-	return nil
+	return c.checkFormatServed()
 }

@@ -164,7 +164,7 @@ func FuzzHelloMessage(f *testing.F) {
 			_, _ = asked.handleHello(t.Context(), in.helloMessage)
 			_ = asking.processHelloResponse(cfg.InitialPeers[1], &in)
 			_, _ = member.handleHello(t.Context(), in.helloMessage)
-			_ = checkSameCluster(formed.ID, other.ID, &in)
+			_ = checkPeerCluster(formed.ID, other.ID, &in)
 		})
 		for _, a := range []*clusterFormation{asked, asking, member} {
 			checkBootstrap(t, a)
