@@ -107,7 +107,6 @@ func TestCPURequests(t *testing.T) {
 		"{}":                           {"1", "500m"},
 		"{cpu: 4, routerCPU: 1.5}":     {"4", "1500m"},
 		"{cpu: 2500m, routerCPU: '2'}": {"2500m", "2"},
-		"{cpu: null, routerCPU: null}": {"1", "500m"}, // An upgrade reuses the values of an earlier chart.
 	} {
 		pods := podsByKind(renderObjects(t, changes))
 		request := func(kind string) string { return pods[kind].Containers[0].Resources.Requests.Cpu().String() }
@@ -160,24 +159,10 @@ func TestExporter(t *testing.T) {
 	}
 }
 
-// TestExporterWithReusedValues renders the chart as helm upgrade --reuse-values does, which lacks the new defaults.
-func TestExporterWithReusedValues(t *testing.T) {
-	values := chartValues(t, "{}")
-	values["exporter"] = nil // Helm reads a missing key as nil.
-	if text, err := executeTemplate("exporter.yaml", values, nil); err != nil || strings.TrimSpace(text) != "" {
-		t.Errorf("without the value exporter, the template renders %q (%v), want nothing", text, err)
-	}
-	values["exporter"] = object{"destination": "postgres", "storage": nil, "settings": nil}
-	want := render(t, "exporter.yaml", "exporter: {destination: postgres}")
-	if text, err := executeTemplate("exporter.yaml", values, nil); err != nil || text != want {
-		t.Errorf("with only a destination, the template renders (%v)\n%s\nwant the defaults:\n%s", err, text, want)
-	}
-}
-
 func TestBackupSchedule(t *testing.T) {
 	for changes, want := range map[string]string{
-		"backupSchedule: '*/5 * * * *'":              `schedule: "*/5 * * * *"`,
-		"{backupSchedule: null, backupUpload: null}": `schedule: "7 * * * *"`, // An upgrade reuses the values of an earlier chart.
+		"{}":                            `schedule: "7 * * * *"`,
+		"backupSchedule: '*/5 * * * *'": `schedule: "*/5 * * * *"`,
 	} {
 		if !strings.Contains(render(t, "stockade.yaml", changes), want) {
 			t.Errorf("with %s, the CronJob lacks %s", changes, want)

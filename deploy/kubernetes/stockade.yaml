@@ -77,7 +77,7 @@ spec:
       labels: {app: stockade, role: node}
     spec:
       automountServiceAccountToken: false # Stockade does not use the Kubernetes API
-      enableServiceLinks: false # earlier releases mistake the variables of service links for settings
+      enableServiceLinks: false
       terminationGracePeriodSeconds: 75 # covers the maximum --stop-timeout, plus time for Services to drop the pod
       affinity:
         podAntiAffinity:

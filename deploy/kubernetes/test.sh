@@ -1,7 +1,8 @@
 #!/bin/sh
 # test.sh DIR installs the chart of the release in DIR. It then upgrades and scales the cluster with Helm during a sale,
-# as docs/operations/kubernetes.md describes, and deletes all node pods at once. Finally, it restores the cluster from one
-# surviving volume, with the commands in docs/operations/restore.md. Run it in the Kubernetes cluster of cluster.sh.
+# as docs/operations/kubernetes.md describes, deletes all node pods at once, and upgrades after a full stop. Finally, it
+# restores the cluster from one surviving volume, with the commands in docs/operations/restore.md. Run it in the
+# Kubernetes cluster of cluster.sh.
 set -eu
 # The commands under test must not inherit the developer's settings.
 for setting in $(env | grep -o '^STOCKADE_[A-Z0-9_]*'); do unset "$setting"; done
@@ -75,11 +76,42 @@ await_sale() {
 
 count_members() { in_pod cluster status | grep -c '^stockade-[0-9].* serving '; }
 
-# restore_commands FIRST LAST prints a range of the manual's blocks for a restore on Kubernetes.
-restore_commands() {
-  awk -v first="$1" -v last="$2" '/```$/ { inside = 0 } inside && block >= first && block <= last; /```bash$/ { inside = 1; block++ }' \
-    "$repository/docs/operations/restore.md" |
+# manual_commands PAGE HEADING FIRST LAST prints a range of the command blocks that follow a heading of the manual.
+manual_commands() {
+  sed -n "/^#* $2\$/,\$p" "$repository/docs/operations/$1" |
+    awk -v first="$3" -v last="$4" '/```$/ { inside = 0 } inside && block >= first && block <= last; /```bash$/ { inside = 1; block++ }' |
     sed -e 's/^   //' -e "s,dist/stockade-chart-VERSION.tgz,$chart," -e "s,image: busybox,image: \"$busybox\","
+}
+
+restore_commands() { manual_commands restore.md 'On Kubernetes' "$@"; }
+
+full_stop_commands() { manual_commands kubernetes.md 'Upgrade after a full stop' "$@"; }
+
+# confirm_order KEY sells two units, and prints the URL of the order.
+confirm_order() {
+  curl -fsS --cacert certs/ca.crt -H "Authorization: Bearer $token" -H 'Content-Type: application/json' -H "Idempotency-Key: $1" \
+    -d '{"sku":"tee-black","quantity":2}' https://stockade-http.stockade/v1/reservations >reservation
+  url=https://stockade-http.stockade/v1/reservations/$(grep -o 'r-[0-9a-z]\{16\}' reservation | head -n 1)
+  curl -fsS --cacert certs/ca.crt -H "Authorization: Bearer $token" -X POST "$url/confirm" >/dev/null
+  echo "$url"
+}
+
+# is_confirmed URL reads an order. It retries, because a Service learns of new routers shortly after they are ready.
+is_confirmed() {
+  curl -fsS --retry 10 --retry-connrefused --cacert certs/ca.crt -H "Authorization: Bearer $token" "$1" | grep -q '"status":"confirmed"'
+}
+
+# check_full_stop confirms an order, and then follows the manual to change the image. The order must survive.
+check_full_stop() {
+  order=$(confirm_order before-stop)
+  full_stop_commands 1 2 | sh -eu >claims || fail "the cluster was not stopped"
+  expect "the pods after the stop" "" "$(kubectl -n stockade get pods -l 'role in (node, router, exporter)' -o name)"
+  expect "the number of volumes to copy" 3 "$(grep -c '^data-stockade-[0-9]' claims)"
+  sed -i "s,^image: .*,image: $image," values.yaml
+  full_stop_commands 3 3 | sh -eu >/dev/null || fail "the cluster did not start after the full stop"
+  expect "the nodes' image after the full stop" "$image" "$(images node)"
+  expect "the routers' image after the full stop" "$image" "$(images router)"
+  is_confirmed "$order" || fail "the order from before the full stop is not readable"
 }
 
 # push_busybox builds an image from this system's BusyBox, and lets all pods pull it and run on any worker.
@@ -103,10 +135,7 @@ supply_empty_volumes() {
 
 # check_restore confirms an order after the last backup, and then follows the manual. The order must survive.
 check_restore() {
-  curl -fsS --cacert certs/ca.crt -H "Authorization: Bearer $token" -H 'Content-Type: application/json' -H 'Idempotency-Key: late' \
-    -d '{"sku":"tee-black","quantity":2}' https://stockade-http.stockade/v1/reservations >late
-  order=https://stockade-http.stockade/v1/reservations/$(grep -o 'r-[0-9a-z]\{16\}' late | head -n 1)
-  curl -fsS --cacert certs/ca.crt -H "Authorization: Bearer $token" -X POST "$order/confirm" >/dev/null
+  order=$(confirm_order late)
   echo "$token" >shop.token
   push_busybox
   kubectl -n stockade delete jobs --all --cascade=foreground >/dev/null
@@ -123,8 +152,7 @@ check_restore() {
   stockade health --wait 1m --ops-url https://localhost:8401 --certs certs/nodes >/dev/null
   restore_commands 6 7 | sh -eu >/dev/null || fail "the last steps of the restore failed"
   kill $forwarding
-  curl -fsS --cacert certs/ca.crt -H "Authorization: Bearer $token" "$order" | grep -q '"status":"confirmed"' ||
-    fail "the old token cannot read the order from after the backup"
+  is_confirmed "$order" || fail "the old token cannot read the order from after the backup"
 }
 
 version=$(basename "$release"/stockade-image-*.tar .tar | sed 's/stockade-image-//')
@@ -214,6 +242,8 @@ for router in $(pods router .status.podIP); do
 done
 in_pod health --cluster --wait 2m >/dev/null || fail "the cluster is not healthy after all node pods were deleted"
 expect "the routers' pods and restarts" "$routers_before" "$(router_runs)"
+
+check_full_stop
 
 kubectl -n stockade create job --from=cronjob/stockade-backup backup >/dev/null
 kubectl -n stockade wait --for condition=Complete job/backup --timeout 1m >/dev/null || fail "no backup was created"

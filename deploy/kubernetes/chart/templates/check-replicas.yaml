@@ -1,6 +1,6 @@
 {{- /*
 This template creates nothing. It rejects an upgrade that changes the number of replicas per shard, which is fixed when
-the cluster is created. The value is missing if the upgrade reuses the values of an older chart.
+the cluster is created.
 */}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace "stockade" }}
   {{- $installed := 3 }}
@@ -11,7 +11,7 @@ the cluster is created. The value is missing if the upgrade reuses the values of
       {{- end }}
     {{- end }}
   {{- end }}
-  {{- $wanted := or (int $.Values.replicas) 3 }}
+  {{- $wanted := int $.Values.replicas }}
   {{- if ne $wanted $installed }}
     {{- fail (print
       "cannot set replicas to " $wanted ": the cluster was created with " $installed " replicas per shard. "

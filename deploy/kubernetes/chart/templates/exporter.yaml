@@ -1,5 +1,4 @@
-{{- /* The defaults of "exporter" are missing if an upgrade reuses the values of an earlier chart. */}}
-{{- if and .Values.exporter .Values.exporter.destination -}}
+{{- if .Values.exporter.destination -}}
 # Runs "stockade events". See docs/operations/kubernetes.md.
 apiVersion: apps/v1
 kind: StatefulSet
@@ -68,5 +67,5 @@ spec:
         {{- with .Values.storageClass }}
         storageClassName: {{ toJson . }}
         {{- end }}
-        resources: {requests: {storage: {{ or .Values.exporter.storage "5Gi" }}}}
+        resources: {requests: {storage: {{ .Values.exporter.storage }}}}
 {{- end }}

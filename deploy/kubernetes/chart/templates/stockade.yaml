@@ -13,7 +13,6 @@
           whenUnsatisfiable: ScheduleAnyway
           {{- end }}
 {{- end -}}
-{{- /* The CPU requests repeat their defaults, which are missing if an upgrade reuses the values of an earlier chart. */ -}}
 # Deploys Stockade nodes, standalone routers and an hourly backup job. See docs/operations/kubernetes.md.
 # This manifest is generated from the Helm chart in deploy/kubernetes/chart.
 #
@@ -93,7 +92,7 @@ spec:
       labels: {app: stockade, role: node}
     spec:
       automountServiceAccountToken: false # Stockade does not use the Kubernetes API
-      enableServiceLinks: false # earlier releases mistake the variables of service links for settings
+      enableServiceLinks: false
       terminationGracePeriodSeconds: 75 # covers the maximum --stop-timeout, plus time for Services to drop the pod
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{ toJson . }}
@@ -157,7 +156,7 @@ spec:
           readinessProbe: {httpGet: {path: "/readyz?strict=1", port: ops, scheme: HTTPS}, periodSeconds: 2, timeoutSeconds: 5}
           terminationMessagePolicy: FallbackToLogsOnError # shows the reason for an exit in the pod's status
           resources: # A node can use its full memory limit, so the request matches it. Ephemeral storage is for container logs.
-            requests: {cpu: {{ or .Values.cpu "1" | toJson }}, memory: {{ .Values.memory }}, ephemeral-storage: 100Mi}
+            requests: {cpu: {{ .Values.cpu | toJson }}, memory: {{ .Values.memory }}, ephemeral-storage: 100Mi}
             limits: {memory: {{ .Values.memory }}, ephemeral-storage: 1Gi}
           securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
@@ -234,7 +233,7 @@ spec:
           readinessProbe: {httpGet: {path: /readyz, port: ops, scheme: HTTPS}, periodSeconds: 2, timeoutSeconds: 5}
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
-            requests: {cpu: {{ or .Values.routerCPU "500m" | toJson }}, memory: 256Mi, ephemeral-storage: 100Mi}
+            requests: {cpu: {{ .Values.routerCPU | toJson }}, memory: 256Mi, ephemeral-storage: 100Mi}
             limits: {memory: 1Gi, ephemeral-storage: 1Gi}
           securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
@@ -269,7 +268,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata: {name: stockade-backup, namespace: {{ .Release.Namespace }}, labels: {app: stockade}}
 spec:
-  schedule: {{ or .Values.backupSchedule "7 * * * *" | toJson }}
+  schedule: {{ .Values.backupSchedule | toJson }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
@@ -292,7 +291,7 @@ spec:
           tolerations: {{ toJson . }}
           {{- end }}
           securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
-          {{- $upload := and .Values.backupUpload .Values.backupUpload.image }}
+          {{- $upload := .Values.backupUpload.image }}
           {{- if $upload }}
           initContainers: # The upload starts only after the backup has succeeded.
           {{- else }}
