@@ -14,7 +14,6 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/testseed"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/diagnose"
 	"stockade/tests/harness/agedshop"
@@ -79,7 +78,7 @@ func startAgedCluster(t *testing.T, cfg agedConfig) *agedCluster {
 	if cfg.binary == "" {
 		cfg.binary = proctest.CurrentBinary(t)
 	} else {
-		shopConfig.Format = format.Version7 // Every release since 8f88d4b7 can restore this format.
+		shopConfig.Format = newestRelease.format // The other binary can be the previous release.
 	}
 	if cfg.withHistory {
 		shopConfig.HistoryDir = t.TempDir()

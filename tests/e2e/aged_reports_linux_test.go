@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/tests/harness/agedshop"
 	"stockade/tests/harness/apitest"
@@ -29,15 +28,9 @@ func TestAgedReports(t *testing.T) {
 	cfg.withHistory = true
 	cfg.newOrders = 5_000_000 // The last step sells at full speed.
 	c := startAgedCluster(t, cfg)
-	if c.shop.Format >= format.Version8 { // Older releases take no snapshot after a restore.
-		c.measure(t, "first-snapshot", noLoad, c.waitForFirstSnapshots)
-	}
+	c.measure(t, "first-snapshot", noLoad, c.waitForFirstSnapshots)
 	t.Run("pages", c.compareReportPages)
 	t.Run("searches", c.compareSearches)
-	if c.shop.Format < format.Version8 {
-		t.Log("the remaining steps need the current version")
-		return
-	}
 	t.Run("totals", c.checkReportTotals)
 	t.Run("orders", c.checkOrderLists)
 	t.Run("viewers", c.compareThroughputWithViewers)
@@ -77,10 +70,8 @@ func (c *agedCluster) compareReportPages(t *testing.T) {
 }
 
 func (c *agedCluster) compareSearches(t *testing.T) {
-	queries := []string{"reference=" + agedshop.Reference(0), "preorders=ready"}
-	if c.shop.Format >= format.Version8 {
-		queries = append(queries, "sku="+string(c.shop.SKUs[len(c.shop.SKUs)-1])) // A slow seller needs a complete scan.
-	}
+	slowSeller := string(c.shop.SKUs[len(c.shop.SKUs)-1]) // Its search needs a complete scan.
+	queries := []string{"reference=" + agedshop.Reference(0), "preorders=ready", "sku=" + slowSeller}
 	for _, query := range queries {
 		t.Logf("CPU time of all nodes for a search with %s: %v", query, c.cpuTimeOfRequest(t, "/v1/reservations?"+query))
 	}

@@ -78,7 +78,7 @@ func (c *campaign) runStockChanges() {
 		if missing[sku] > 0 {
 			call.Kind, call.Units = checker.Restock, missing[sku]
 			body = map[string]any{"quantity": call.Units}
-			if c.supportsShipments && r.IntN(2) == 0 { // A count reports the total surplus over the book inventory.
+			if r.IntN(2) == 0 { // A count reports the total surplus over the book inventory.
 				found[sku] += call.Units
 				call.Kind, body = checker.Count, map[string]any{"booked": 1, "counted": 1 + found[sku]}
 			}
@@ -95,10 +95,7 @@ func (c *campaign) checkCallCoverage(report checker.Report) {
 	if report.Calls < minCallsForCoverage {
 		return
 	}
-	kinds := []checker.Kind{checker.Extend, checker.Return, checker.Restock, checker.Adjust}
-	if c.supportsShipments {
-		kinds = append(kinds, checker.Ship, checker.Count)
-	}
+	kinds := []checker.Kind{checker.Extend, checker.Return, checker.Restock, checker.Adjust, checker.Ship, checker.Count}
 	for _, kind := range kinds {
 		if report.Succeeded[kind] == 0 {
 			c.t.Errorf("the campaign made %d calls, want at least one successful call of the kind %s", report.Calls, kind)

@@ -68,20 +68,19 @@ func campaignStock(sku string) int {
 // node, send some requests to two nodes at once, and retry while the outcome is unknown. At the end, verify checks
 // that a correct inventory could have given the recorded responses.
 type campaign struct {
-	t                 *testing.T
-	seed              uint64
-	buyerCount        int
-	nodes             []*proctest.Process
-	targets           []*proctest.Process // receive the requests of the buyers
-	recorder          *checker.Recorder
-	onResponse        func(status int) // is called for each response, unless it is nil
-	supportsShipments bool
-	completedCalls    atomic.Int64 // calls that have finished, including their retries
-	stopping          atomic.Bool
-	stopped           chan struct{} // closed by stop
-	closeStopped      sync.Once
-	clients           sync.WaitGroup
-	currentSale       atomic.Int64
+	t              *testing.T
+	seed           uint64
+	buyerCount     int
+	nodes          []*proctest.Process
+	targets        []*proctest.Process // receive the requests of the buyers
+	recorder       *checker.Recorder
+	onResponse     func(status int) // is called for each response, unless it is nil
+	completedCalls atomic.Int64     // calls that have finished, including their retries
+	stopping       atomic.Bool
+	stopped        chan struct{} // closed by stop
+	closeStopped   sync.Once
+	clients        sync.WaitGroup
+	currentSale    atomic.Int64
 
 	// requestGate is read-locked during each request. A test write-locks it to pause the clients.
 	requestGate sync.RWMutex
@@ -90,20 +89,18 @@ type campaign struct {
 	lastResponseAt map[string]time.Time // by reservation ID
 }
 
-// newCampaign creates the SKUs. Its cleanup function stops the clients before the nodes stop. supportsShipments
-// must be false if a node runs a version without shipments and inventory counts.
-func newCampaign(t *testing.T, seed uint64, nodes []*proctest.Process, supportsShipments bool) *campaign {
+// newCampaign creates the SKUs. Its cleanup function stops the clients before the nodes stop.
+func newCampaign(t *testing.T, seed uint64, nodes []*proctest.Process) *campaign {
 	t.Helper()
 	c := &campaign{
-		t:                 t,
-		seed:              seed,
-		buyerCount:        campaignClients,
-		nodes:             nodes,
-		targets:           nodes,
-		recorder:          checker.NewRecorder(),
-		lastResponseAt:    map[string]time.Time{},
-		stopped:           make(chan struct{}),
-		supportsShipments: supportsShipments,
+		t:              t,
+		seed:           seed,
+		buyerCount:     campaignClients,
+		nodes:          nodes,
+		targets:        nodes,
+		recorder:       checker.NewRecorder(),
+		lastResponseAt: map[string]time.Time{},
+		stopped:        make(chan struct{}),
 	}
 	t.Cleanup(c.stop)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+plentifulSKU, "",
@@ -128,9 +125,6 @@ func (c *campaign) openSale(sale int64) {
 		// The SKU already exists if an attempt with an unknown outcome was applied.
 		if err != nil || resp.Status >= http.StatusBadRequest && !strings.Contains(string(resp.Body), "sku-exists") {
 			c.t.Errorf("creating %s returned %d %s (error %v), want success", sku, resp.Status, resp.Body, err)
-		}
-		if !c.supportsShipments {
-			continue
 		}
 		// An inventory count requires an earlier shipment report.
 		resp, err = sendWithRetries(c.nodes, int(sale), 2*clitest.Timeout, func(p *proctest.Process) (apitest.Response, error) {
@@ -218,7 +212,7 @@ func (b *campaignBuyer) placeOrder(key string) {
 	if action != checker.Confirm || done.Outcome != checker.Sold {
 		return
 	}
-	if b.campaign.supportsShipments && b.rand.IntN(2) == 0 {
+	if b.rand.IntN(2) == 0 {
 		b.sendAction(call, checker.Ship, nil, b.rand.IntN(4) == 0)
 	}
 	if b.rand.IntN(3) == 0 {

@@ -48,7 +48,7 @@ func startMaintenanceRun(t *testing.T, seed uint64, mayKill bool) *maintenanceRu
 	proctest.CreateSKU(t, cluster.routers[0], unrecordedSKU, 1_000_000)
 
 	// The campaign uses only the routers while it runs, because the nodes and their addresses change.
-	campaign := newCampaign(t, seed, cluster.routers, true)
+	campaign := newCampaign(t, seed, cluster.routers)
 	m.chaosTest = &chaosTest{t: t, seed: seed, nodes: cluster.nodes, routers: cluster.routers, campaign: campaign}
 	campaign.start()
 	m.warehouse = startRestocking(t, cluster.routers)

@@ -32,7 +32,7 @@ func TestChaos(t *testing.T) {
 	seed, duration := chaosSettings(t)
 	t.Run("faults on six shards", func(t *testing.T) {
 		cluster := startTestCluster(t, sixShardLayout)
-		c := &chaosTest{t: t, seed: seed, nodes: cluster.nodes, campaign: newCampaign(t, seed, cluster.nodes, true)}
+		c := &chaosTest{t: t, seed: seed, nodes: cluster.nodes, campaign: newCampaign(t, seed, cluster.nodes)}
 		c.run(duration)
 		c.verifyWithRecovery(cluster)
 	})

@@ -207,7 +207,7 @@ func TestHAProxySparesFallbackNode(t *testing.T) {
 	})
 	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, nodes, "inter 3s", "inter 500ms")
 	for _, step := range []state{
-		{want: "r1 r2"}, // Routers and the nodes of older releases never fail the check because of the header.
+		{want: "r1 r2"}, // Routers never fail the check because of the header.
 		{fallback: "r1", want: "r2"},
 		{fallback: "r2", want: "r1"},
 		{fallback: "r2", notReady: "r1", want: "r2"},
@@ -334,7 +334,7 @@ func TestHAProxy(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
 	var routers []*proctest.Process
 	for _, n := range []string{"1", "2"} {
-		proctest.RunCommand(t, "certs", "make", dir, "--router", "r"+n+"="+at+n).ExpectCodeAndStderr(t, clitest.ExitOK)
+		proctest.RunCommand(t, "certs", "create", dir, "--router", "r"+n+"="+at+n).ExpectCodeAndStderr(t, clitest.ExitOK)
 		routers = append(routers, proctest.StartRouter(t, "r"+n, "--join", nodes[0].Gossip, "--http", at+n+":8400", "--ops", at+n+":8401",
 			// The nodes have no certificates.
 			"--certs", filepath.Join(dir, "r"+n), "--accept-plain", "--gossip-key-file", ""))

@@ -109,7 +109,7 @@ func newMachineFaultRun(t *testing.T, m *machines, seed uint64) *machineFaultRun
 		p.StartWithCleanup(t)
 	}
 	proctest.StartAll(t, all)
-	l.chaosTest = &chaosTest{t: t, seed: seed, nodes: nodes, campaign: newCampaign(t, seed, nodes, true)}
+	l.chaosTest = &chaosTest{t: t, seed: seed, nodes: nodes, campaign: newCampaign(t, seed, nodes)}
 	l.campaign.targets, l.campaign.buyerCount = all, machineFaultBuyers
 	for sku, units := range map[string]int{"queue": 1_000_000, checkoutSKU: plentifulStock} {
 		apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": units})
@@ -130,7 +130,7 @@ func (l *machineFaultRun) startMonitoring(all []*proctest.Process) {
 	for _, p := range all {
 		targets = append(targets, strconv.Quote(p.Ops))
 	}
-	token := l.runAdminCommand("token", "make", "prometheus", "--role", "read")
+	token := l.runAdminCommand("token", "create", "prometheus", "--role", "read")
 	l.alerts = &alertChecker{processes: all, began: time.Now(), prometheusServer: startPrometheus(l.t, map[string]string{
 		"ca.crt":               testfile.Read(l.t, filepath.Join(l.certsDir, "ca.crt")),
 		"token":                token,

@@ -24,7 +24,7 @@ import (
 // createCertificates creates a certificate in dir for the name and the address of each process.
 func createCertificates(t *testing.T, dir string, all []*proctest.Process) {
 	t.Helper()
-	args := []string{"certs", "make", dir}
+	args := []string{"certs", "create", dir}
 	for _, p := range all {
 		host, _, _ := strings.Cut(p.Args[slices.Index(p.Args, "--http")+1], ":")
 		if p.Args[0] == "router" {
@@ -67,7 +67,7 @@ func TestSecurityChangesUnderLoad(t *testing.T) {
 	}
 
 	// Clients get a token before it is required. They get no certificate.
-	made := proctest.RunCommand(t, "token", "make", "shop", "--role", "sell", "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"))
+	made := proctest.RunCommand(t, "token", "create", "shop", "--role", "sell", "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"))
 	made.ExpectCodeAndStderr(t, clitest.ExitOK)
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[1].HTTP, "/v1/skus/plain/availability", "", nil)
 	trust := func() client.Config {
@@ -88,7 +88,7 @@ func TestSecurityChangesUnderLoad(t *testing.T) {
 		rotateSecrets(t, dir, all, 1, "add", "add-authority")
 	})
 	sold["secure"] = reserveWithClient(t, trust(), "secure", func(sold *atomic.Int64) {
-		rotateSecrets(t, dir, all, 2, "use", "make")
+		rotateSecrets(t, dir, all, 2, "use", "create")
 		waitForReservations(t, sold, sold.Load()+100)
 		rotateSecrets(t, dir, all, 3, "remove", "remove-authority")
 		for _, p := range nodes { // The new connections can use only the new CA.

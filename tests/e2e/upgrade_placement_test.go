@@ -43,8 +43,7 @@ func (u *upgradeRun) expectActiveReplicasUnmoved() {
 	})
 }
 
-// waitForInactiveShards waits until the inactive shards, which a release spreads over all nodes, are on the nodes of
-// shard 0.
+// waitForInactiveShards waits until the inactive shards are on the nodes of shard 0.
 func (u *upgradeRun) waitForInactiveShards() {
 	u.t.Helper()
 	await.EventuallyWithin(u.t, "the inactive shards follow shard 0", 2*clitest.Timeout, func() error {

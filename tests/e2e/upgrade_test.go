@@ -28,61 +28,53 @@ import (
 	"stockade/tests/harness/proctest"
 )
 
-// TestUpgradeFromRelease upgrades a cluster of the previous release while it sells, as docs/operations/upgrades.md
-// describes. The checks after each step are described at [upgradeRun.check].
+// TestUpgradeFromRelease upgrades a cluster of the previous release with a rolling restart, rolls it back, and upgrades
+// it again, as docs/operations/upgrades.md describes. Meanwhile, the cluster sells through the four client libraries of
+// that release. The checks after each step are described at [upgradeRun.check].
 func TestUpgradeFromRelease(t *testing.T) {
 	t.Parallel()
-	upgradeFrom(t, newestRelease, grownLayout)
+	libraries := librariesOf(t, newestRelease)
+	t.Run("routers first", func(t *testing.T) {
+		t.Parallel()
+		u := startUpgradeRun(t, grownLayout, libraries)
+		u.upgradeTwice(u.routers, u.replicaHosts(0), u.replicaHosts(1), u.replicaHosts(2))
+	})
+	t.Run("routers last", func(t *testing.T) {
+		t.Parallel()
+		u := startUpgradeRun(t, layout{activeShards: proctest.ActiveShardCount, routerCount: 2}, libraries)
+		u.upgradeTwice(u.replicaHosts(0), u.replicaHosts(1), u.replicaHosts(2), u.routers)
+	})
 }
 
-func upgradeFrom(t *testing.T, from *release, l layout) {
-	old := from.binaryPath(t)
-	changesFormat := from.format < format.Newest
-	u := startReleased(t, from, l)
-	u.campaign.start()
-	u.shop.createSKUs()
+// upgradeTwice upgrades the groups of processes in the given order, and rolls them back. It then upgrades them again,
+// and finalizes the upgrade, which changes nothing if both versions have the same format.
+func (u *upgradeRun) upgradeTwice(groups ...[]*proctest.Process) {
+	t := u.t
+	old := u.from.binaryPath(t)
 	events := u.shop.startEventExport(old)
 	for range longestScenario() - 1 {
 		u.scenarios.advance(u.format)
 	}
 	u.check()
 
-	u.restart(u.routers, "")
-	upgraded := time.Now()
-	u.restart(u.replicaHosts(0), "")
-	u.restart(u.replicaHosts(1), "")
-	u.restart(u.replicaHosts(1), old)
-	u.restart(u.replicaHosts(2), "")
-	early := proctest.RunCommand(t, "cluster", "upgrade", "--ops-url", "http://"+u.nodes[0].Ops)
-	if changesFormat {
-		var rolledBack []string
-		for _, node := range u.replicaHosts(1) {
-			rolledBack = append(rolledBack, node.ID)
-		}
-		early.ExpectCodeAndStderr(t, clitest.ExitError, "(waiting for "+strings.Join(rolledBack, "; ")+")")
-	} else {
-		early.ExpectCodeAndStderr(t, clitest.ExitOK)
+	for _, group := range groups {
+		u.restart(group, "")
 	}
-	u.restart(u.replicaHosts(1), "")
-
-	// A rollback is possible even after all nodes were upgraded, and from snapshots that the new version wrote.
-	for _, node := range u.replicaHosts(0) {
-		waitForSnapshots(t, node, upgraded, 1)
-	}
-	u.restart(u.replicaHosts(0), old)
-	u.restart(u.replicaHosts(0), "")
-	waitForFormat(t, u.nodes[0], from.format)
+	u.rollBack()
+	u.restart(slices.Concat(groups...), "")
+	waitForFormat(t, u.nodes[0], u.from.format)
 
 	u.whileSalesStopped(func() { finishUpgrade(t, u.shop.processes...) })
 	u.format = format.Newest
-	u.shop.format = format.Newest
 	u.waitForInactiveShards()
-	u.check()
 	u.restart(u.replicaHosts(2), "") // Each node replays a log that has entries of both versions.
 	u.scenarios.finish()
 	u.scenarios.retryAll()
 
 	u.campaign.stop()
+	for _, shop := range u.libraryShops {
+		shop.stopAndVerify(t, u.routers[0].Addresses)
+	}
 	u.campaign.verify(u.healedAt)
 	u.shop.finishEventExport(events)
 	bench := exec.Command(old, "bench", "mix", "--client", "--warmup", "0s", "--duration", "3s", "--quiet",
@@ -90,11 +82,31 @@ func upgradeFrom(t *testing.T, from *release, l layout) {
 	if out, err := bench.CombinedOutput(); err != nil {
 		t.Errorf("the benchmark of the release failed against the upgraded cluster: %v: %s", err, out)
 	}
-	if changesFormat {
-		expectRollbackFails(t, u.nodes[0], from)
-		return
+	if u.changesFormat() {
+		expectRollbackFails(t, u.nodes[0], u.from)
 	}
-	u.restart(slices.Concat(u.nodes, u.routers), old)
+}
+
+func (u *upgradeRun) changesFormat() bool { return u.from.format < format.Newest }
+
+// rollBack returns the nodes and then the routers to the release. The first nodes start from snapshots that the current
+// version has written.
+func (u *upgradeRun) rollBack() {
+	u.t.Helper()
+	old := u.from.binaryPath(u.t)
+	var rolledBack []string
+	for _, node := range u.replicaHosts(0) {
+		waitForSnapshots(u.t, node, node.StartTimes[len(node.StartTimes)-1], 1)
+		rolledBack = append(rolledBack, node.ID)
+	}
+	u.restart(u.replicaHosts(0), old)
+	early := proctest.RunCommand(u.t, "cluster", "upgrade", "--ops-url", "http://"+u.replicaHosts(1)[0].Ops)
+	if u.changesFormat() {
+		early.ExpectCodeAndStderr(u.t, clitest.ExitError, "(waiting for "+strings.Join(rolledBack, "; ")+")")
+	} else {
+		early.ExpectCodeAndStderr(u.t, clitest.ExitOK)
+	}
+	u.restart(slices.Concat(u.replicaHosts(1), u.replicaHosts(2), u.routers), old)
 	u.scenarios.retryAll()
 }
 
@@ -105,7 +117,7 @@ func expectRollbackFails(t *testing.T, node *proctest.Process, from *release) {
 	node.Program = from.binaryPath(t)
 	node.Start(t)
 	reason := regexp.MustCompile(fmt.Sprintf("uses format %d, .* formats up to %d", format.Newest, from.format))
-	if code := node.Wait(t); code != clitest.ExitError && code != clitest.ExitNeedsOperator || !reason.MatchString(node.LogTail()) {
+	if code := node.Wait(t); code != clitest.ExitNeedsOperator || !reason.MatchString(node.LogTail()) {
 		t.Errorf("want the release to reject the upgraded data, but it exited with %d: %s", code, node.LogTail())
 	}
 }
@@ -121,19 +133,27 @@ type upgradeRun struct {
 	campaign  *campaign
 	scenarios *scenarioDriver
 	healedAt  []time.Time // the end of each restart
+
+	libraryShops []*libraryShop
 }
 
-// startReleased starts a cluster of a release, and prepares its clients.
-func startReleased(t *testing.T, from *release, l layout) *upgradeRun {
+// startUpgradeRun starts a cluster of the previous release, and its clients.
+func startUpgradeRun(t *testing.T, l layout, libraries releasedLibraries) *upgradeRun {
 	t.Helper()
+	from := newestRelease
 	u := &upgradeRun{testCluster: from.startCluster(t, l, "--snapshot-entries", "100"), t: t, from: from, format: from.format}
 	u.voters = u.waitForPlacement(t, u.activeShards)
-	u.shop = &replayShop{t: t, format: from.format, processes: u.processes()}
-	u.campaign = newCampaign(t, 1, u.nodes, from.format >= format.Version4)
+	u.shop = &replayShop{t: t, processes: u.processes()}
+	u.campaign = newCampaign(t, 1, u.nodes)
 	u.campaign.targets = u.targets()
-	u.scenarios = &scenarioDriver{t: t, client: apitest.Client, otherClients: &u.campaign.requestGate, unsupported: from.unsupportedScenarios}
+	u.scenarios = &scenarioDriver{t: t, client: apitest.Client, otherClients: &u.campaign.requestGate}
 	for _, p := range u.shop.processes {
 		u.scenarios.servers = append(u.scenarios.servers, p.Addresses)
+	}
+	u.shop.createSKUs()
+	u.campaign.start()
+	for _, targets := range [][]*proctest.Process{u.routers, u.nodes} {
+		u.libraryShops = append(u.libraryShops, libraries.startShops(t, targets, &u.campaign.requestGate)...)
 	}
 	return u
 }
@@ -145,11 +165,7 @@ func (u *upgradeRun) restart(processes []*proctest.Process, program string) {
 		u.t.Logf("restarting %s with %s", p.ID, cmp.Or(program, "the current version"))
 		p.Stop(u.t)
 		p.StartVersion(u.t, program)
-		healthFlags := []string{"--ops-url", "http://" + p.Ops}
-		if program == "" || u.from.canCheckCluster() {
-			healthFlags = append(healthFlags, "--cluster")
-		}
-		proctest.WaitUntilHealthy(u.t, healthFlags...)
+		proctest.WaitUntilHealthy(u.t, "--cluster", "--ops-url", "http://"+p.Ops)
 		u.healedAt = append(u.healedAt, time.Now())
 		if slices.Contains(u.voters[0], p.ID) {
 			leadEvenShards(u.t, p)
@@ -195,16 +211,12 @@ func (u *upgradeRun) check() {
 	u.expectActiveReplicasUnmoved()
 }
 
-// whileSalesStopped pauses the campaign's clients while it calls f. If the format supports it, it also stops all
-// sales through one process, and resumes them through another.
+// whileSalesStopped pauses the campaign and the libraries while it calls f. It also stops all sales through one
+// process, and resumes them through another.
 func (u *upgradeRun) whileSalesStopped(f func()) {
 	u.t.Helper()
 	u.campaign.requestGate.Lock()
 	defer u.campaign.requestGate.Unlock()
-	if u.format < format.Version5 {
-		f()
-		return
-	}
 	u.switchSales("stop-sales", http.StatusConflict)
 	f()
 	u.expectSales(http.StatusConflict)
@@ -291,8 +303,6 @@ type replayShop struct {
 	processes []*proctest.Process
 	requests  []keyedRequest
 	soldIDs   []string // reservation IDs
-
-	format format.Version // the format that the cluster uses
 }
 
 // keyedRequest is a request with an idempotency key, and its first response.
@@ -379,8 +389,8 @@ func (s *replayShop) expectSameResponse(q keyedRequest, resp apitest.Response) {
 	var now map[string]any
 	resp.Decode(s.t, &now)
 	want := maps.Clone(q.firstResponse)
-	if now["status_now"] == string(api.StatusConfirmed) && s.format >= format.Version6 {
-		// Since format 6, the replay of a reserve request shows what remains of the sale.
+	if now["status_now"] == string(api.StatusConfirmed) {
+		// The replay of a reserve request shows what remains of the sale.
 		delete(want, "lines")
 		delete(now, "lines")
 		delete(now, "returned")
@@ -424,7 +434,6 @@ func (s *replayShop) finishEventExport(reader *exec.Cmd) {
 	for _, id := range s.soldIDs {
 		var r api.Reservation
 		apitest.MustCall(s.t, http.StatusOK, http.MethodGet, s.processes[0].HTTP, "/v1/reservations/"+id, "", nil).Decode(s.t, &r)
-		r.Returned, r.Unshipped = nil, nil // Older releases do not export these fields.
 		want[id] = reservationJSON(&r)
 	}
 	await.Eventually(s.t, "all events were read", func() error {
@@ -440,7 +449,6 @@ func (s *replayShop) finishEventExport(reader *exec.Cmd) {
 			}
 			seen[e.ID] = true
 			if r := e.Data.Reservation; r != nil && want[r.ID] != "" {
-				r.Returned, r.Unshipped = nil, nil
 				got[r.ID] = reservationJSON(r)
 			}
 		}

@@ -91,7 +91,7 @@ func readEvents(p *proctest.Process, cursor string, readTime time.Duration) (eve
 	return events, nil
 }
 
-// summarizeEvents describes each event of a scenario with the fields that all releases report, by event ID.
+// summarizeEvents describes each event of a scenario, by event ID. It omits most fields, because a version may add some.
 func summarizeEvents(t *testing.T, events []api.Event) map[string]string {
 	t.Helper()
 	summaries := make(map[string]string)
