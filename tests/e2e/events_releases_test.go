@@ -2,14 +2,11 @@ package e2e
 
 import (
 	"fmt"
-	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"stockade/internal/testutil/await"
@@ -19,67 +16,43 @@ import (
 	"stockade/tests/harness/proctest"
 )
 
-// TestExportsOfReleasesContinue hands a webhook's state file and an output file from each release to the current
-// version, and back. Each exporter is stopped with an event that the webhook has rejected.
-func TestExportsOfReleasesContinue(t *testing.T) {
+// TestExportsSurviveUpgradeAndRollback hands a webhook's state file and an output file from the previous release to the
+// current version, and back. Each exporter is stopped with an event that the webhook has rejected.
+func TestExportsSurviveUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
-	for _, r := range releases {
-		t.Run(r.commit, func(t *testing.T) {
-			r.skipIfIntermediate(t)
-			programs := []string{r.binaryPath(t), proctest.CurrentBinary(t), r.binaryPath(t)}
-			if r == firstRelease { // Its state file cannot contain events.
-				programs = programs[:2]
-			}
-			x := newExportHandover(t)
-			for i, program := range programs {
-				x.runExporters(t, program, i, r != firstRelease || i > 0)
-			}
-		})
+	released := newestRelease.binaryPath(t)
+	x := newExportHandover(t)
+	for turn, program := range []string{released, proctest.CurrentBinary(t), released} {
+		x.runExporters(t, program, turn)
 	}
 }
 
 // exportHandover is a webhook and a file to which several versions export in turn. Each event has a unique reference.
 type exportHandover struct {
-	node         *proctest.Process
-	state        string
-	output       string
-	webhookFlags []string
-	references   []string
-
-	mu                 sync.Mutex
-	rejectedReference  string
-	accepted, rejected string // the concatenated request bodies
+	node              *proctest.Process
+	state             string
+	output            string
+	webhookFlags      []string
+	endpoint          *webhookEndpoint
+	references        []string
+	rejectedReference string
 }
 
 func newExportHandover(t *testing.T) *exportHandover {
 	dir := t.TempDir()
 	x := &exportHandover{node: proctest.StartSingleNode(t, dir, "node", ""), output: filepath.Join(dir, "events.jsonl")}
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, x.node.Ops, "/v1/skus/mug", "", map[string]int{"on_hand": 100})
-	server := httptest.NewServer(x)
-	t.Cleanup(server.Close)
+	x.endpoint = startWebhookEndpoint(t)
 	secrets := testfile.Write(t, "secrets", client.NewWebhookSecret())
 	x.state = filepath.Join(dir, "state")
-	x.webhookFlags = []string{"--to", server.URL, "--secrets", secrets, "--state", x.state}
+	x.webhookFlags = []string{"--to", x.endpoint.url, "--secrets", secrets, "--state", x.state}
 	return x
 }
 
-func (x *exportHandover) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(r.Body)
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if err != nil || strings.Contains(string(body), x.rejectedReference) {
-		x.rejected += string(body)
-		w.WriteHeader(http.StatusInternalServerError)
-		return
-	}
-	x.accepted += string(body)
-}
-
-func (x *exportHandover) runExporters(t *testing.T, program string, turn int, storesEvents bool) {
+func (x *exportHandover) runExporters(t *testing.T, program string, turn int) {
 	rejected := fmt.Sprint("rejected-", turn)
-	x.mu.Lock()
 	x.rejectedReference = rejected
-	x.mu.Unlock()
+	x.endpoint.reject(rejected)
 	x.reserve(t, fmt.Sprint("while-stopped-", turn))
 	var exporters []*proctest.Process
 	for _, flags := range [][]string{x.webhookFlags, {"--to", x.output}} {
@@ -95,7 +68,7 @@ func (x *exportHandover) runExporters(t *testing.T, program string, turn int, st
 	await.Eventually(t, "the webhook rejects an event", x.compare)
 	await.Eventually(t, "the exporter saves its state", func() error {
 		text, err := os.ReadFile(x.state)
-		if err == nil && storesEvents && !strings.Contains(string(text), rejected) {
+		if err == nil && !strings.Contains(string(text), rejected) {
 			return fmt.Errorf("the state file lacks the event %s", rejected)
 		}
 		return err
@@ -117,15 +90,14 @@ func (x *exportHandover) compare() error {
 	if err != nil {
 		return err
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
+	accepted, rejected := x.endpoint.received()
 	for _, reference := range x.references {
 		if n := strings.Count(string(text), reference); n != 1 {
 			return fmt.Errorf("the file has the event %s %d times, want once", reference, n)
 		}
-		bodies := x.accepted
+		bodies := accepted
 		if reference == x.rejectedReference {
-			bodies = x.rejected
+			bodies = rejected
 		}
 		if !strings.Contains(bodies, reference) {
 			return fmt.Errorf("the webhook lacks the event %s", reference)

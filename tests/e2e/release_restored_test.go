@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
@@ -52,10 +51,7 @@ const oneCamera = `"lines":[{"sku":"@camera","quantity":1}]`
 func writeRestoredFixture(t *testing.T, r *release) {
 	const ttlSeconds = 15 // The reservation must still be open in the backup.
 	original, driver := startFixtureNode(t, r)
-	run := &scenarioRun{
-		Scenario: "restore", Prefix: scenarioPrefix, Format: r.format,
-		Values: map[string]string{}, Stock: map[string]stockTotals{}, driver: driver,
-	}
+	run := driver.startRun("restore")
 	run.create("@camera", `{"on_hand":1}`)
 	run.mustSucceed("POST /v1/reservations", "@lost", fmt.Sprintf(`{%s,"ttl_seconds":%d}`, oneCamera, ttlSeconds))
 	run.Values["entry"] = run.mustSucceed("POST /v1/waitlist", "@join", `{"sku":"@camera","quantity":1,"buyer_id":"@ann"}`).field("id")
@@ -72,10 +68,5 @@ func writeRestoredFixture(t *testing.T, r *release) {
 	run.expect("@camera", stockTotals{OnHand: 1, Committed: 1})
 	run.checkStock()
 	manifest := releaseManifest{Calls: recordResponses(driver), Runs: driver.runs}
-	node.Stop(t)
-	manifest.StoppedAt = time.Now().UTC()
-
-	dir := t.TempDir()
-	noError(t, os.Rename(node.DataDir(), filepath.Join(dir, fixtureDataDir)))
-	packFixture(t, r.restoredFixturePath(), dir, manifest)
+	stopAndPackFixture(t, node, r.restoredFixturePath(), t.TempDir(), manifest)
 }

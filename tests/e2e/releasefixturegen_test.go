@@ -42,21 +42,25 @@ func TestWriteReleaseFixtures(t *testing.T) {
 		t.Skip("takes long: see testdata/releases/README.md")
 	}
 	for _, r := range releases {
-		t.Run(r.commit, func(t *testing.T) {
-			t.Parallel()
-			writeReleaseFixture(t, r)
-		})
-		if r.fiveReplicas {
-			t.Run(r.commit+"-five-replicas", func(t *testing.T) {
+		write := func(suffix string, writeFixture func(*testing.T, *release)) {
+			t.Run(r.commit+suffix, func(t *testing.T) {
 				t.Parallel()
-				writeFiveReplicaFixture(t, r)
+				writeFixture(t, r)
 			})
 		}
+		write("", writeReleaseFixture)
+		write("-exports", writeExportsFixture)
+		if r.fiveReplicas {
+			write("-five-replicas", writeFiveReplicaFixture)
+		}
 		if r.canRestoreWithSalesStopped() {
-			t.Run(r.commit+"-restored", func(t *testing.T) {
-				t.Parallel()
-				writeRestoredFixture(t, r)
-			})
+			write("-restored", writeRestoredFixture)
+		}
+		if r.format == format.OldestReleased {
+			write("-purged", writePurgedFixture)
+		}
+		if r.format == format.Version5 {
+			write("-bulk", writeBulkFixture)
 		}
 	}
 }
@@ -147,6 +151,15 @@ func writeReleaseFixture(t *testing.T, r *release) {
 
 	noError(t, os.Rename(node.DataDir(), filepath.Join(dir, fixtureDataDir)))
 	packFixture(t, r.fixturePath(), dir, manifest)
+}
+
+// stopAndPackFixture stops the only node of a cluster, and packs its data directory with the other files in a directory.
+func stopAndPackFixture(t *testing.T, node *proctest.Process, path, dir string, manifest releaseManifest) {
+	t.Helper()
+	node.Stop(t)
+	manifest.StoppedAt = time.Now().UTC()
+	noError(t, os.Rename(node.DataDir(), filepath.Join(dir, fixtureDataDir)))
+	packFixture(t, path, dir, manifest)
 }
 
 // packFixture adds a manifest to a directory, and writes the directory to a zip file.

@@ -88,6 +88,13 @@ func (d *scenarioDriver) advance(version format.Version) {
 	d.step()
 }
 
+// startRun starts a run whose requests the caller sends itself. The driver cannot step such a run.
+func (d *scenarioDriver) startRun(name string) *scenarioRun {
+	run := &scenarioRun{Scenario: name, Prefix: scenarioPrefix, Values: map[string]string{}, Stock: map[string]stockTotals{}, driver: d}
+	d.runs = append(d.runs, run)
+	return run
+}
+
 // finish runs all remaining steps.
 func (d *scenarioDriver) finish() {
 	d.t.Helper()
