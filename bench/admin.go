@@ -75,12 +75,8 @@ type dropPolicy struct {
 
 func (a *adminClient) createDropSKU(ctx context.Context, p dropPolicy) error {
 	start := p.start.UTC().Truncate(time.Millisecond).Format(time.RFC3339Nano)
-	header := "sku,on_hand,max_per_buyer,sale_starts_at,sale_ends_at"
-	row := fmt.Sprintf("%s,%d,1,%s,%s", p.sku, p.units, start, p.end.UTC().Format(time.RFC3339))
-	if p.draw > 0 { // Older clusters do not know this column.
-		header += ",draw_seconds"
-		row += fmt.Sprint(",", int64(p.draw/time.Second))
-	}
+	const header = "sku,on_hand,max_per_buyer,sale_starts_at,sale_ends_at,draw_seconds"
+	row := fmt.Sprintf("%s,%d,1,%s,%s,%d", p.sku, p.units, start, p.end.UTC().Format(time.RFC3339), p.draw/time.Second)
 	return a.importSKUs(ctx, csvBody(header+"\n"+row+"\n"))
 }
 

@@ -16,6 +16,7 @@ import (
 
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/testutil/clitest"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
 
@@ -208,8 +209,8 @@ func TestPartialBulkDeletionWarns(t *testing.T) {
 func acceptEveryRequest(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	if r.URL.Path == "/v1/cluster" {
-		const cluster = `{"cluster_id":"c-17","format":7,"nodes":[{"id":"a","alive":true,"format":8,"http":%q}],"shards":[{},{"idle":true}]}`
-		fmt.Fprintf(w, cluster, r.Host)
+		const cluster = `{"cluster_id":"c-17","format":%d,"nodes":[{"id":"a","alive":true,"format":%d,"http":%q}],"shards":[{},{"idle":true}]}`
+		fmt.Fprintf(w, cluster, format.Newest, format.Newest+1, r.Host)
 		return
 	}
 	if r.URL.Path == "/v1/cluster/advance-time" {

@@ -47,7 +47,7 @@ func TestDestructiveCommandPreviews(t *testing.T) {
 	expectRun(exitOK, "can usually no longer log in", "cluster", "split", "--dry-run")
 	expectRun(exitUsage, "at least 2 active shards", "cluster", "split", "--to", "0", "--yes")
 	expectRun(exitError, "has only 2 shards", "cluster", "split", "--to", "3", "--dry-run")
-	expectRun(exitError, "has only 2 shards", "cluster", "split", "--to", "3", "--yes")
+	expectRun(exitError, "has 2 shards", "cluster", "split", "--to", "3", "--yes")
 	expectRun(exitOK, "All shards are active", "cluster", "split", "--yes")
 	expectRun(exitOK, "Return window: 30 days", "cluster", "status")
 

@@ -75,7 +75,7 @@ func TestIncompleteStopSaysThatSalesMayContinue(t *testing.T) {
 	}
 	for name, handler := range map[string]http.HandlerFunc{
 		"error":             unavailable(problems.SalesMayContinue),
-		"older release":     unavailable("Retry later."),
+		"other error":       unavailable("Retry later."),
 		"broken connection": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 		"pending shard": func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprint(w, `{"stopped":true,"done":true,"pending_shards":[1]}`)

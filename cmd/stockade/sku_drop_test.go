@@ -138,7 +138,7 @@ func TestCommandsWarnAboutWaitingBuyers(t *testing.T) {
 	}
 }
 
-// TestFailedCheckDoesNotPreventAChange includes the 404 of a release that has no check.
+// TestFailedCheckDoesNotPreventAChange also checks that a rejected check causes no warning, because the change reports that error.
 func TestFailedCheckDoesNotPreventAChange(t *testing.T) {
 	for status, warns := range map[int]bool{http.StatusNotFound: false, http.StatusInternalServerError: true} {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

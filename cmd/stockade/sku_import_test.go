@@ -49,8 +49,6 @@ func TestImportUploadsFile(t *testing.T) {
 			node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				body, _ := io.ReadAll(r.Body)
 				switch {
-				case r.Method == http.MethodGet:
-					fmt.Fprint(w, `{"format":7}`)
 				case string(body) == file && r.URL.Query().Get("columns") == "sku=Article":
 					c.upload(w)
 				default:
@@ -73,15 +71,12 @@ func TestImportUploadsFile(t *testing.T) {
 func TestLargePolicyImportStaysUndoable(t *testing.T) {
 	path := testfile.Write(t, "stock.csv", "sku,low_at\nmug,2\n"+strings.Repeat("\n", 64<<10))
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch {
-		case r.Method == http.MethodGet:
-			fmt.Fprint(w, `{"format":7}`)
-		case r.Header.Get("Content-Type") == "application/x-ndjson":
-			w.Header().Set(api.HeaderImportID, "batch")
-			_ = json.NewEncoder(w).Encode(api.ImportResult{SKU: "mug", Outcome: api.ImportChanged})
-		default:
+		if r.Header.Get("Content-Type") != "application/x-ndjson" {
 			fmt.Fprint(w, `{"changed":1,"cannot_undo":"It changes too much data."}`)
+			return
 		}
+		w.Header().Set(api.HeaderImportID, "batch")
+		_ = json.NewEncoder(w).Encode(api.ImportResult{SKU: "mug", Outcome: api.ImportChanged})
 	}))
 	defer node.Close()
 	r := runCLI(t, "sku", "import", path, "--existing", "policy", "--ops-url", node.URL)
@@ -90,8 +85,25 @@ func TestLargePolicyImportStaysUndoable(t *testing.T) {
 	}
 }
 
-// TestImportInBatches imports more rows than fit in one batch into an older release. The fake node drops its first
-// response, and reports a shard as unavailable for one row until the third request.
+// rejectUpload responds like a node for which a file is too large, so that the command sends the rows in batches.
+func rejectUpload(w http.ResponseWriter, r *http.Request) {
+	_, _ = io.Copy(io.Discard, r.Body)
+	w.WriteHeader(http.StatusBadRequest)
+	_ = json.NewEncoder(w).Encode(problems.New(problems.InvalidRequest, "The body is too large."))
+}
+
+// TestImportIntoUnreachableNode checks that an upload without a connection does not count as an unknown outcome.
+func TestImportIntoUnreachableNode(t *testing.T) {
+	node := httptest.NewServer(http.NotFoundHandler())
+	node.Close()
+	r := runCLI(t, "sku", "import", testfile.Write(t, "stock.csv", "sku,on_hand\nmug,7\n"), "--ops-url", node.URL)
+	if r.ExitCode != exitError || strings.Contains(r.Stderr, "Retrying") {
+		t.Errorf("got exit code %d and %q, want an error without retries", r.ExitCode, r.Stderr)
+	}
+}
+
+// TestImportInBatches imports more rows than fit in one batch. The fake node rejects the upload, drops its response to the
+// first batch, and reports a shard as unavailable for one row until the third request.
 func TestImportInBatches(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	var file strings.Builder
@@ -105,8 +117,8 @@ func TestImportInBatches(t *testing.T) {
 	}
 	stock, sizes := map[string]int64{"S1": 3}, []int{}
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet {
-			fmt.Fprint(w, `{"format":6}`)
+		if r.Header.Get("Content-Type") != "application/x-ndjson" {
+			rejectUpload(w, r)
 			return
 		}
 		var results []api.ImportResult

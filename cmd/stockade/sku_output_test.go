@@ -40,8 +40,8 @@ func startNodeWithSKU(t *testing.T, cluster, sku string) func(command string) st
 const mugDocument = `{"sku":"mug","as_of":"2026-11-27T20:00:00Z","on_hand":1,"available":1,"committed":1}`
 
 func TestCommandsShowStoppedSales(t *testing.T) {
-	stopped := startNodeWithSKU(t, `{"format":9,"sales_stopped":{"stopped":true,"by":"ann"}}`, mugDocument)
-	running := startNodeWithSKU(t, `{"format":9}`, mugDocument)
+	stopped := startNodeWithSKU(t, `{"sales_stopped":{"stopped":true,"by":"ann"}}`, mugDocument)
+	running := startNodeWithSKU(t, `{}`, mugDocument)
 	for _, command := range []string{
 		"sku get mug", "sku put mug", "sku set mug --max-per-buyer 1", "sku resume mug", "sku restock mug 1", "sku list",
 		"sku bulk mug --resume", "sku import " + testfile.Write(t, "stock.csv", "sku,on_hand\nmug,1\n"),

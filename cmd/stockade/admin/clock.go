@@ -27,7 +27,7 @@ const (
 
 // clockReading is what one response says about the clocks of a node. A time is zero if the response does not have it.
 type clockReading struct {
-	shardTime time.Time // Only the admin port reports it, and earlier releases do not.
+	shardTime time.Time // Only the admin port reports it.
 	date      time.Time // The node's wall clock in whole seconds, from the Date header.
 }
 

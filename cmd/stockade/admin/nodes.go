@@ -31,8 +31,8 @@ func (c *Client) AvoidRouters(ctx context.Context) (*Client, error) {
 	return c, nil
 }
 
-// isRouter reports whether a standalone router responds. In every release, a node rejects the method of this request,
-// and a router its path.
+// isRouter reports whether a standalone router responds. A node rejects the method of this request, and a router
+// its path.
 func (c *Client) isRouter(ctx context.Context) bool {
 	_, err := c.Do(ctx, Request{Method: http.MethodGet, Path: "/v1/cluster/restore"})
 	return IsPathNotFound(err)

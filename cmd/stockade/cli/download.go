@@ -51,7 +51,8 @@ func Download(cmd *cobra.Command, r admin.Request, mediaType, file string, check
 	}
 	defer func() { _ = response.Close() }()
 	if !strings.HasPrefix(receivedType, mediaType) {
-		return fmt.Errorf("cannot export in this format, because the node responded with %q: upgrade the node", receivedType)
+		return fmt.Errorf("cannot export, because the response has the type %q instead of %q: check --ops-url, and any proxy in front of the node",
+			receivedType, mediaType)
 	}
 	content, passed := io.Pipe()
 	defer func() { _ = content.Close() }()

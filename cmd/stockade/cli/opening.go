@@ -28,7 +28,7 @@ func CheckOpening(cmd *cobra.Command, request admin.Request) ChangeCheck {
 	}
 	problem, responded := errors.AsType[*admin.Problem](err)
 	if responded && problem.Status/100 == 4 && problem.Status != http.StatusTooManyRequests {
-		return ChangeCheck{} // The node runs a release without the check, or will also reject the change.
+		return ChangeCheck{} // The node will also reject the change.
 	}
 	return ChangeCheck{Warning: "Stockade could not check whether this change admits waiting buyers. Review the schedules with: stockade sku list"}
 }
@@ -38,8 +38,8 @@ func (c ChangeCheck) Warnings() ChangeWarning {
 	return NewChangeWarning(c.Warning, c.Divergence, c.OldWaitlist, c.IncludedInCount)
 }
 
-// WarningAfter returns the warnings for a change that has been sent. The response repeats the check's main warning, unless
-// the node runs an earlier release. A replay has changed nothing, so the check does not apply to it.
+// WarningAfter returns the warnings for a change that has been sent. A warning in the response is newer than the check's
+// main warning, and replaces it. A replay has changed nothing, so the check does not apply to it.
 func (c ChangeCheck) WarningAfter(outcome ChangeOutcome) ChangeWarning {
 	if outcome.IsReplay {
 		return ChangeWarning(outcome.Warning)

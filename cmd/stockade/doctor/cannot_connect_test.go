@@ -66,6 +66,7 @@ func TestCannotConnectHidesItsSymptoms(t *testing.T) {
 		o.nodes[1].readiness.Shards[i] = api.ShardReadiness{Shard: i, Missing: "this process cannot open connections to a and c"}
 	}
 	o.cluster.Nodes[1].StartedAt = api.TimeOf(time.Now().Add(-time.Hour))
+	o.cluster.Nodes[1].CannotConnect, o.cluster.Nodes[1].RoundTripMS = true, 0
 	o.nodes[1].clusterView = viewOfNodeB()
 	delete(o.nodes[1].metrics, "stockade_peer_clock_offset_seconds")
 	o.mergeNodeViews()

@@ -65,7 +65,7 @@ type check struct {
 func (o *observations) clusterChecks() []check {
 	return []check{
 		// Lost files come first, because a restart, which other checks may suggest, would then lose data.
-		{name: "data-files", okMessage: "the data files are in place", measure: measureDataFiles},
+		{name: "data-files", okMessage: "the data files are in place", measure: measureStatus},
 		{name: "nodes", run: checkNodes, okMessage: "all nodes are running and can reach each other", measure: measureResponse},
 		{name: "sales", run: checkSalesStopped},
 		{name: "routers", run: checkRouters},
@@ -114,7 +114,6 @@ func (o *observations) runChecks() (all []Finding) {
 		f.Check = "ops-url"
 		all = append(all, f)
 	}
-	o.fillDiskSpaceFromMetrics()
 	reported := diagnose.Findings(&o.cluster)
 	checks := machineChecks
 	if diagnose.UnknownStateFinding(&o.cluster) != nil {

@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"net/url"
 	"strings"
@@ -151,7 +150,7 @@ func (o *observations) queryNodes(ctx context.Context) {
 }
 
 // mergeNodeViews corrects the cluster status with the views of all nodes. The node that supplied the status may be
-// the one that is cut off from the others, or its release may omit newer fields.
+// the one that is cut off from the others.
 func (o *observations) mergeNodeViews() {
 	for j := range o.nodes {
 		n := &o.nodes[j]
@@ -164,9 +163,6 @@ func (o *observations) mergeNodeViews() {
 			if !merged.Alive {
 				*merged = seen
 			}
-			merged.LostFiles = cmp.Or(merged.LostFiles, seen.LostFiles)
-			merged.LostFilesAreBack = merged.LostFilesAreBack || seen.LostFilesAreBack
-			merged.CannotConnect = merged.CannotConnect || seen.CannotConnect
 			o.nodes[i].Node = *merged
 		}
 		for i := range min(len(n.clusterView.Shards), len(o.cluster.Shards)) {
@@ -181,22 +177,6 @@ func (o *observations) mergeNodeViews() {
 	for i := range o.nodes {
 		if o.nodes[i].isStarting() {
 			o.nodes[i].Alive, o.cluster.Nodes[i].Alive = true, true
-		}
-	}
-}
-
-// fillDiskSpaceFromMetrics completes the status of nodes whose release reports its disk space, or a failure to measure
-// it, only as metrics.
-func (o *observations) fillDiskSpaceFromMetrics() {
-	for i := range o.nodes {
-		n := &o.cluster.Nodes[i]
-		free, size := o.nodes[i].metrics.sum("stockade_data_free_bytes"), o.nodes[i].metrics.sum("stockade_data_size_bytes")
-		switch {
-		case n.DiskTotalBytes > 0 || n.DiskError != "":
-		case math.IsNaN(free) || math.IsNaN(size):
-			n.DiskError = "its disk metrics are NaN"
-		default:
-			n.DiskFreeBytes, n.DiskTotalBytes = uint64(free), uint64(size)
 		}
 	}
 }

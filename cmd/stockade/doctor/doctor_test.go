@@ -24,9 +24,12 @@ import (
 
 // healthyClusterJSON is the response to GET /v1/cluster for three healthy nodes.
 const healthyClusterJSON = `{"cluster_id": "c", "failure_tolerance": 1, "nodes": [
-	{"id": "a", "http": "10.0.0.1:8400", "ops": "10.0.0.1:8401", "peer": "10.0.0.1:8402", "alive": true, "version": "1.0.0"},
-	{"id": "b", "http": "10.0.0.2:8400", "ops": "10.0.0.2:8401", "peer": "10.0.0.2:8402", "alive": true, "version": "1.0.0"},
-	{"id": "c", "http": "10.0.0.3:8400", "ops": "10.0.0.3:8401", "peer": "10.0.0.3:8402", "alive": true, "version": "1.0.0"}],
+	{"id": "a", "http": "10.0.0.1:8400", "ops": "10.0.0.1:8401", "peer": "10.0.0.1:8402", "alive": true, "version": "1.0.0",
+		"disk_free_bytes": 40000000000, "disk_total_bytes": 100000000000, "round_trip_ms": 1},
+	{"id": "b", "http": "10.0.0.2:8400", "ops": "10.0.0.2:8401", "peer": "10.0.0.2:8402", "alive": true, "version": "1.0.0",
+		"disk_free_bytes": 40000000000, "disk_total_bytes": 100000000000, "round_trip_ms": 1},
+	{"id": "c", "http": "10.0.0.3:8400", "ops": "10.0.0.3:8401", "peer": "10.0.0.3:8402", "alive": true, "version": "1.0.0",
+		"disk_free_bytes": 40000000000, "disk_total_bytes": 100000000000, "round_trip_ms": 1}],
 	"shards": [
 	{"shard": 0, "leader": "a", "voters": ["a", "b", "c"], "commit_index": 9000, "time_lag_seconds": 0.1, "replicas": [
 		{"node": "a", "applied_index": 9000, "applied": 8000, "hash": "01"}, {"node": "b", "applied_index": 9000, "applied": 8000, "hash": "01"},
@@ -47,16 +50,10 @@ stockade_certificate_end_timestamp_seconds 4e+09
 stockade_backup_timestamp_seconds 4e+09
 # TYPE go_gc_gomemlimit_bytes gauge
 go_gc_gomemlimit_bytes 4e+09
-# TYPE stockade_node_data_files_lost gauge
-stockade_node_data_files_lost{node="a"} 0
 # TYPE stockade_shard_time_lag_seconds gauge
 stockade_shard_time_lag_seconds{shard="0"} 0.1
 # TYPE stockade_memory_used_ratio gauge
 stockade_memory_used_ratio 0.5
-# TYPE stockade_data_free_bytes gauge
-stockade_data_free_bytes 4e+10
-# TYPE stockade_data_size_bytes gauge
-stockade_data_size_bytes 1e+11
 # TYPE stockade_invariant_violations_total counter
 stockade_invariant_violations_total{shard="0"} 0
 stockade_invariant_violations_total{shard="1"} 0
@@ -179,10 +176,11 @@ func TestChecks(t *testing.T) {
 			[]string{"warning replicas the replica of shard 0 on node c is not ready: it is being rebuilt"}},
 		"one leads all": {func(o *observations) { o.cluster.Shards[1].Leader = o.cluster.Shards[0].Leader },
 			[]string{"warning shards shard leadership is unbalanced: a leads 2, b leads 0, c leads 0"}},
-		"invariant":             {metric(1, `violations_total{shard="1"} 0`, `violations_total{shard="1"} 1`), []string{"problem invariants node b detected an invariant violation"}},
-		"clock ahead":           {metric(1, `{peer="c"} 0.002`, `{peer="c"} 0.8`), []string{"warning clocks the clock on node c is 0.8 s ahead of the clock on node b"}},
-		"clock behind":          {metric(1, `{peer="c"} 0.002`, `{peer="c"} -7`), []string{"warning clocks the clock on node b is 7.0 s ahead of the clock on node c"}},
-		"disk full":             {metric(0, "free_bytes 4e+10", "free_bytes 4e+09"), []string{"warning disks Sales continue, but the disk of node a is almost full: 4.0 GB of 100.0 GB free"}},
+		"invariant":    {metric(1, `violations_total{shard="1"} 0`, `violations_total{shard="1"} 1`), []string{"problem invariants node b detected an invariant violation"}},
+		"clock ahead":  {metric(1, `{peer="c"} 0.002`, `{peer="c"} 0.8`), []string{"warning clocks the clock on node c is 0.8 s ahead of the clock on node b"}},
+		"clock behind": {metric(1, `{peer="c"} 0.002`, `{peer="c"} -7`), []string{"warning clocks the clock on node b is 7.0 s ahead of the clock on node c"}},
+		"disk full": {func(o *observations) { o.cluster.Nodes[0].DiskFreeBytes = 4e9 },
+			[]string{"warning disks Sales continue, but the disk of node a is almost full: 4.0 GB of 100.0 GB free"}},
 		"disk slow":             {func(o *observations) { o.cluster.Nodes[2].FsyncMS = 60 }, []string{"warning disks Sales continue, but a disk is slow"}},
 		"disk slow in the past": {metric(0, "4990", "4000"), nil},
 		"pinned leaders": {func(o *observations) {
@@ -234,15 +232,11 @@ func TestChecks(t *testing.T) {
 			[]string{"warning machine cannot measure the memory of this machine: permission denied"}},
 		"disk not measured": {func(o *observations) { o.cluster.Nodes[1].DiskError = "input/output error" },
 			[]string{"warning disks Sales continue, but node b cannot measure the disk of its data directory: input/output error"}},
-		"disk not measured by an older release": {metric(0, "size_bytes 1e+11", "size_bytes NaN"),
-			[]string{"warning disks Sales continue, but node a cannot measure the disk of its data directory"}},
 		"open files not measured": {metric(0, "process_open_fds 60", ""), []string{"warning files a measurement failed on node a"}},
 		"no memory limit": {metric(0, "gomemlimit_bytes 4e+09", "gomemlimit_bytes 9.223372036854776e+18"),
 			[]string{"warning memory a measurement failed on node a: its memory limit is unknown"}},
-		"lost files that the first node's release omits": {func(o *observations) {
-			o.nodes[2].clusterView.Nodes[2].LostFiles = "the log was removed"
-			o.mergeNodeViews()
-		}, []string{"problem data-files Sales continue, but node c has lost data files (the log was removed)"}},
+		"lost files": {func(o *observations) { o.cluster.Nodes[2].LostFiles = "the log was removed" },
+			[]string{"problem data-files Sales continue, but node c has lost data files (the log was removed)"}},
 		"directory removed": {func(o *observations) {
 			o.cluster.Nodes[2].LostFiles, o.cluster.Nodes[2].DiskError = "it was removed", "no such directory"
 			leadShards(o, "a", "a", "b", "b") // The node cannot lead, so leadership is not unbalanced.
@@ -253,11 +247,11 @@ func TestChecks(t *testing.T) {
 			[]string{"warning shard-time a measurement failed on node a"}},
 		"clocks not measured": {func(o *observations) { delete(o.nodes[1].metrics, "stockade_peer_clock_offset_seconds") },
 			[]string{"warning clocks a measurement failed on node b"}},
-		"round trip not measured": {func(o *observations) { o.cluster.Nodes[1].StartedAt = api.TimeOf(time.Now().Add(-time.Hour)) },
+		"round trip not measured": {func(o *observations) { o.cluster.Nodes[1].RoundTripMS = 0 },
 			[]string{"warning network a measurement failed on node b"}},
 		"peers not measured yet": {func(o *observations) {
 			delete(o.nodes[1].metrics, "stockade_peer_clock_offset_seconds")
-			o.cluster.Nodes[1].StartedAt = api.TimeOf(time.Now())
+			o.cluster.Nodes[1].StartedAt, o.cluster.Nodes[1].RoundTripMS = api.TimeOf(time.Now()), 0
 		}, nil},
 		"interrupted restore": {func(o *observations) {
 			o.cluster.Shards[0].Restoring = true
@@ -332,7 +326,7 @@ func TestDoctorWhileNodesHang(t *testing.T) {
 
 func TestShardsDoNotPassWithLostFiles(t *testing.T) {
 	o := healthyObservations(t)
-	o.nodes[2].clusterView.Nodes[2].LostFiles = "the log was removed"
+	o.cluster.Nodes[2].LostFiles = "the log was removed"
 	o.mergeNodeViews()
 	if message, passed := passedChecks(o)["shards"]; passed {
 		t.Errorf("the check passes with %q, although no node may fail", message)

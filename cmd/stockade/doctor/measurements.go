@@ -26,7 +26,7 @@ const (
 	errStarting      unavailableError = "starting"
 	errNoResponse    unavailableError = "no response"
 	errCannotConnect unavailableError = "cannot open connections"
-	errNotReported   unavailableError = "not reported by its release or platform"
+	errNotReported   unavailableError = "not reported"
 )
 
 // firstPeerPollTime is how long after a node's start the nodes have measured each other. They poll every five seconds.
@@ -146,9 +146,6 @@ func measureReplicas(o *observations, p *processReport) error {
 	return measureResponse(o, p)
 }
 
-// measureDataFiles recognizes a release that watches its data files by the metric that came with that ability.
-var measureDataFiles = requireMetrics("stockade_node_data_files_lost")
-
 // measureShardTime requires the lag of every active shard, which only the shard's leader measures.
 func measureShardTime(o *observations, p *processReport) error {
 	if math.IsNaN(p.metrics.sum("stockade_shard_time_lag_seconds")) {
@@ -190,13 +187,8 @@ func measureOpenFiles(o *observations, p *processReport) error {
 }
 
 func measureRoundTrip(o *observations, p *processReport) error {
-	switch err := measureStatus(o, p); {
-	case err != nil:
+	if err := measureStatus(o, p); err != nil || p.node.RoundTripMS > 0 {
 		return err
-	case p.node.RoundTripMS > 0:
-		return nil
-	case p.node.StartedAt == 0: // Nodes have reported both values since the same release.
-		return errNotReported
 	}
 	return o.explainUnmeasuredPeers(p, "it has no round trip to a majority of the nodes")
 }

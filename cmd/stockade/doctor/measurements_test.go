@@ -36,9 +36,6 @@ func loseNode(o *observations, i int) {
 // TestNoCheckPassesWithoutMeasurements covers every check, including those that are added later.
 func TestNoCheckPassesWithoutMeasurements(t *testing.T) {
 	o := healthyObservations(t)
-	for i := range o.nodes {
-		o.cluster.Nodes[i].RoundTripMS = 1
-	}
 	passed := passedChecks(o)
 	for _, c := range o.clusterChecks() {
 		if c.okMessage != "" && passed[c.name] != c.okMessage {
@@ -65,7 +62,7 @@ func TestUnsupportedMeasurementIsNoFailure(t *testing.T) {
 	for _, name := range []string{"process_open_fds", "process_max_fds", "process_start_time_seconds"} {
 		delete(o.nodes[0].metrics, name)
 	}
-	const want = "open file limits are sufficient; not checked: node a (not reported by its release or platform)"
+	const want = "open file limits are sufficient; not checked: node a (not reported)"
 	if got := passedChecks(o)["files"]; got != want {
 		t.Errorf("the check reports %q, want %q", got, want)
 	}
@@ -149,7 +146,7 @@ func TestFirstMeasurementIsAwaitedOnAnotherClock(t *testing.T) {
 	defer server.Close()
 	o := healthyObservations(t)
 	o.http, o.scheme = server.Client(), "http:"
-	o.cluster.Nodes[0].RoundTripMS, o.cluster.Nodes[2].RoundTripMS = 1, 1
+	o.cluster.Nodes[1].RoundTripMS = 0
 	node := &o.cluster.Nodes[1]
 	node.StartedAt, node.Ops, node.HTTP = api.TimeOf(startedAt), server.Listener.Addr().String(), server.Listener.Addr().String()
 	o.nodes[1] = nodeReport{Node: *node}

@@ -52,8 +52,8 @@ func checkSharedNodes(cluster *api.Cluster) []Finding {
 	if err != nil || sameNodePairs(planned) >= sameNodePairs(current) {
 		return nil
 	}
-	const advice = "This reduces throughput under high load. When all nodes run this release, spread the replicas with this " +
-		"command, which activates no further shard"
+	const advice = "This reduces throughput under high load. Spread the replicas with this command, " +
+		"which activates no further shard"
 	finding := newFinding(levelWarning, advice, "active shards share nodes although other nodes have room: %s", strings.Join(descriptions, "; "))
 	return []Finding{finding.withRemedy("", diagnose.SpreadCommand(cluster))}
 }

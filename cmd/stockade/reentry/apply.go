@@ -174,8 +174,8 @@ func stockChangeRequest(c *missing.StockChange) admin.Request {
 	return post(skuPath(c.SKU, "/adjust"), key, api.AdjustRequest{Delta: c.Units, Reason: reason, AllowNegative: true, HappenedAt: movementTime(c.At)})
 }
 
-// movementTime returns the time with which a movement is re-entered. Earlier releases accepted times that the API now
-// rejects. The earliest valid time also precedes every count, so it has the same effect.
+// movementTime returns the time with which a movement is re-entered. An exported movement can have a time that is too early for
+// the API. The earliest valid time also precedes every count, so it has the same effect.
 func movementTime(original api.Time) api.Time {
 	if original == 0 {
 		return 0

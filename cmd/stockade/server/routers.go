@@ -51,7 +51,7 @@ func routersInView(view *gossip.View) (routers []api.Router) {
 }
 
 // haveSameAdminPort reports whether two routers use the same admin address on the same machine. The address alone
-// does not identify the machine if it is a loopback address, or if an older router does not advertise it.
+// does not identify the machine if it is a loopback address, or if the router could not determine it.
 func haveSameAdminPort(a, b *gossip.Member) bool {
 	hostOfA, _, _ := net.SplitHostPort(a.GossipAddr)
 	hostOfB, _, _ := net.SplitHostPort(b.GossipAddr)

@@ -21,8 +21,8 @@ import (
 type Value struct {
 	Text   string
 	Origin string
-	// YAMLNormalizedText is the value as the first release parsed it from YAML, if that differs from Text. For example,
-	// that release read the node ID 010 as the number 8, and stored "8" in the data directory.
+	// YAMLNormalizedText is the value as YAML parses it, if that differs from Text. A data directory of format 3 can store
+	// the node's ID in that form, for example "8" for the ID 010.
 	YAMLNormalizedText string
 
 	warning string // Set if the value is probably not meant.

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// A backup in a directory is named stockade-TIME-CLUSTER.backup. Earlier releases omitted the cluster ID.
+	// A backup in a directory is named stockade-TIME-CLUSTER.backup. The name of an old backup can lack the cluster ID.
 	backupPrefix     = "stockade-"
 	backupTimeLayout = "20060102T150405Z" // Names with this layout sort chronologically.
 	backupSuffix     = ".backup"

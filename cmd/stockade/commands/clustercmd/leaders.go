@@ -72,7 +72,7 @@ func newHandoffCommand() *cobra.Command {
 
 With --to, the leader is pinned: it stays on that node when nodes join, leave or
 restart. Another node leads only while the pinned node is down or drained, or has
-a slow disk or a poor network link. Pinning requires format version 6.
+a slow disk or a poor network link.
 
 Without --to, the command removes the pin, and Stockade chooses the new leader:
 another node that has a replica of the shard and is not drained.`,

@@ -3,7 +3,6 @@ package clustercmd
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -16,7 +15,6 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
 )
 
 // withRemovalPreview adds the preview to "stockade cluster remove". If the command skips the preview, it still prints
@@ -26,7 +24,7 @@ func withRemovalPreview(cmd *cobra.Command) *cobra.Command {
 	remove := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !hasPreviewed {
-			// If the preview fails, the removal either reports the same error, or goes to a node of an older version.
+			// If the preview fails, the removal reports its own error.
 			if preview, err := cli.FetchJSON[api.Operations](cmd, removalPreviewRequest(args[0])); err == nil {
 				showNewWarnings(cmd.ErrOrStderr(), preview.Warnings, nil)
 			}
@@ -46,9 +44,6 @@ func removalPreviewRequest(node string) admin.Request {
 // previewNodeRemoval is the cli.PreviewFunc of "stockade cluster remove". It shows what the removal would do and cost.
 func previewNodeRemoval(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
 	body, err := cli.CallAPI(cmd, removalPreviewRequest(args[0]))
-	if problem, _ := errors.AsType[*admin.Problem](err); problem != nil && problem.Code == problems.PathNotFound {
-		return cli.Preview{}, fmt.Errorf("cannot preview the removal: the node that received the request runs an older version; pass --yes to remove %s without a preview", args[0])
-	}
 	if err != nil {
 		return cli.Preview{}, err
 	}

@@ -59,10 +59,10 @@ func showCountDifferences(w io.Writer, differences *api.CountDifferences) {
 
 // showCountNotes explains the stock of a SKU after a single count.
 func showCountNotes(w io.Writer, count *api.CountRequest, sku *api.SKU) {
-	hasTime := count.CountedAt != 0
-	if sku.AsOf == 0 || (hasTime && sku.LastCountedAt == 0) { // An older node does not show whether the count is in effect.
+	if sku.AsOf == 0 { // The node could not read the stock levels after the count.
 		return
 	}
+	hasTime := count.CountedAt != 0
 	if hasTime && sku.LastCountedAt > count.CountedAt {
 		fmt.Fprintf(w, "\nThis count is not in effect, because the SKU was counted again at %s.\n", formatCountTime(sku.LastCountedAt))
 		return

@@ -67,8 +67,8 @@ func readCSVExport(content io.Reader) (rows int, lastSKU string, err error) {
 	return rows, lastSKU, nil
 }
 
-// countSelectedSKUs asks the node for the number of selected SKUs. It lists them if the node cannot count them, as
-// before format 5.
+// countSelectedSKUs asks the node for the number of selected SKUs. It lists them if that request fails, because the
+// count of a large selection can time out.
 func countSelectedSKUs(cmd *cobra.Command, selection map[string]string) (count int, err error) {
 	query := maps.Clone(selection)
 	query["with"] = "total"

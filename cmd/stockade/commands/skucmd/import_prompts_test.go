@@ -27,7 +27,7 @@ func TestImportAsksAboutDoubts(t *testing.T) {
 		{"created", "\n", 12, errImportCanceled},
 		{"same", "", 12, nil},
 	} {
-		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		node := httptest.NewServer(onlyBatches(func(w http.ResponseWriter, r *http.Request) {
 			if r.Method == http.MethodPost && r.URL.Query().Get("dry_run") == "" {
 				t.Errorf("the command sent %s before it had asked, want only dry runs", r.URL)
 			}
@@ -59,7 +59,7 @@ func TestImportAsksAboutSubtotal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	node := httptest.NewServer(onlyBatches(func(w http.ResponseWriter, _ *http.Request) {
 		for _, sku := range []string{"K-1", "K-2", "K-0"} {
 			fmt.Fprintf(w, `{"sku":%q,"outcome":"created"}`+"\n", sku)
 		}
@@ -72,6 +72,17 @@ func TestImportAsksAboutSubtotal(t *testing.T) {
 	}
 	if im.File.Rows[2].Errors == nil || !strings.Contains(prompts.String(), "--sums") {
 		t.Errorf("the last row is %+v, want it to be rejected after advice to pass --sums\n%s", im.File.Rows[2], prompts.String())
+	}
+}
+
+// onlyBatches rejects the dry run of an upload, so that the command reads the file itself and sends its rows to handler.
+func onlyBatches(handler http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Content-Type") == "application/octet-stream" && r.URL.Query().Has("dry_run") {
+			http.Error(w, `{"status":400,"code":"invalid-request"}`, http.StatusBadRequest)
+			return
+		}
+		handler(w, r)
 	}
 }
 

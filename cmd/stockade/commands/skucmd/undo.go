@@ -121,14 +121,7 @@ func undoPreviewRequest(cmd *cobra.Command, id string) admin.Request {
 
 // previewUndo returns the dry run of an undo.
 func previewUndo(cmd *cobra.Command, id string) (*api.BulkResult, error) {
-	text, err := cli.CallAPI(cmd, undoPreviewRequest(cmd, id))
-	isDryRunError := func(e api.FieldError) bool { return e.Parameter == "dry_run" }
-	if p, ok := errors.AsType[*admin.Problem](err); ok && slices.ContainsFunc(p.Errors, isDryRunError) {
-		return nil, errors.New("cannot preview the undo, because the node runs an older release; " +
-			"to undo without a preview, pass --yes")
-	}
-	var preview api.BulkResult
-	return &preview, cmp.Or(err, cli.DecodeResponse(text, &preview))
+	return cli.FetchJSON[api.BulkResult](cmd, undoPreviewRequest(cmd, id))
 }
 
 // showUndoPreview prints what an undo would do.

@@ -24,7 +24,7 @@ type chain struct {
 	isLists     bool
 
 	// startsLinked is true if the first line names the line before it, or says that there is none. hasLink is true if any
-	// line does. Earlier releases link no line, or only the first line of each write.
+	// line does. Files from earlier releases link no line, or only the first line of each write.
 	startsLinked, hasLink bool
 	// firstLink and firstCursor are the cursors before and after the first line. firstLink can be empty.
 	firstLink, firstCursor, lastCursor string
@@ -174,7 +174,7 @@ func (c *collector) findGaps(shard allocator.ShardID, gaps map[*chain]*gap) {
 	}
 }
 
-// mayContinue reports whether an exporter of an earlier release may have written next directly after previous, which can be
+// mayContinue reports whether next may have been written directly after previous, in files without links. previous can be
 // nil. If both chains have links, next has lost its first lines instead.
 func mayContinue(previous, next *chain) bool {
 	return previous != nil && !next.startsLinked && (!previous.hasLink || !next.hasLink)
