@@ -17,6 +17,7 @@ import (
 	"stockade/bench"
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/testutil/testfile"
+	"stockade/raftfsm/format"
 	"stockade/router/httpapi/problems"
 )
 
@@ -194,6 +195,13 @@ func TestVersion(t *testing.T) {
 	r.ExpectCodeAndStderr(t, exitOK)
 	if !strings.HasPrefix(r.Stdout, "stockade ") || strings.Count(r.Stdout, "\n") != 1 {
 		t.Errorf("version prints %q, want one line that starts with the program's name", r.Stdout)
+	}
+	if want := fmt.Sprintf("%d, reads data of formats %d to %[1]d\n", format.Newest, format.OldestReleased); !strings.HasSuffix(r.Stdout, want) {
+		t.Errorf("version prints %q, want it to end with %q", r.Stdout, want)
+	}
+	want := fmt.Sprintf(`"oldest_format":%d,"newest_format":%d,"oldest_data_format":%d`, format.OldestServed, format.Newest, format.OldestReleased)
+	if r = runCLI(t, "version", "--json"); !strings.Contains(r.Stdout, want) {
+		t.Errorf("version --json prints %q, want %s", r.Stdout, want)
 	}
 }
 

@@ -50,8 +50,8 @@ On a terminal, the command shows what will change and asks for confirmation.`,
 		}
 		if newest > c.Format && !*yes && cli.IsTerminal(cmd.InOrStdin()) {
 			prompt := cmd.ErrOrStderr()
-			fmt.Fprintf(prompt, "The cluster will switch permanently from format version %[2]d to %[1]d. Releases that support only format version %[2]d or older will no longer start.\n"+
-				"\"stockade version\" shows the format versions that a release supports. To roll back, you would have to restore an earlier backup into a new cluster.\n", newest, c.Format)
+			fmt.Fprintf(prompt, "The cluster will switch permanently from format version %[2]d to %[1]d. Releases whose newest format version is %[2]d will no longer start.\n"+
+				"\"stockade version\" shows the format versions that a release serves. To roll back, you would have to restore an earlier backup into a new cluster.\n", newest, c.Format)
 			if !cli.PromptForPhrase(cmd, prompt, "upgrade") {
 				return fmt.Errorf("canceled: the cluster still uses format version %d", c.Format)
 			}

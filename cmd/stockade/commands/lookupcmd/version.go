@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/cli"
+	"stockade/raftfsm/format"
 )
 
 // NewVersionCommand returns the "stockade version" command.
@@ -17,10 +18,19 @@ func NewVersionCommand(build cli.VersionInfo) *cobra.Command {
 		GroupID: "help",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.PrintDocument(cmd, build, func(w io.Writer, v cli.VersionInfo) {
-				fmt.Fprintf(w, "stockade %s %s %s, formats %d to %d\n", v.Version, v.Go, v.System, v.OldestFormat, v.NewestFormat)
+				fmt.Fprintf(w, "stockade %s %s %s, serves %s, reads data of %s\n", v.Version, v.Go, v.System,
+					describeFormats(v.OldestFormat, v.NewestFormat), describeFormats(v.OldestDataFormat, v.NewestFormat))
 			})
 		},
 	}
 	cmd.Flags().Bool("json", false, "print the version as JSON")
 	return cmd
+}
+
+// describeFormats returns a range of formats as text, such as "formats 3 to 11".
+func describeFormats(oldest, newest format.Version) string {
+	if oldest == newest {
+		return fmt.Sprintf("format %d", newest)
+	}
+	return fmt.Sprintf("formats %d to %d", oldest, newest)
 }
