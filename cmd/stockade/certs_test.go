@@ -22,10 +22,10 @@ import (
 // addresses. A misspelled name must not create a certificate.
 func TestCertificateRenewal(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
-	runCLI(t, "certs", "make", dir, "a=a.shop", "b=10.0.0.2").ExpectCodeAndStderr(t, exitOK)
+	runCLI(t, "certs", "create", dir, "a=a.shop", "b=10.0.0.2").ExpectCodeAndStderr(t, exitOK)
 	before := testfile.Read(t, filepath.Join(dir, "b", "tls.crt"))
-	runCLI(t, "certs", "make", dir, "a", "x").ExpectCodeAndStderr(t, exitError, "x has no certificate to renew", "x=10.0.0.9")
-	if r := runCLI(t, "certs", "make", dir, "a"); r.Stdout != filepath.Join(dir, "a")+"\n" {
+	runCLI(t, "certs", "create", dir, "a", "x").ExpectCodeAndStderr(t, exitError, "x has no certificate to renew", "x=10.0.0.9")
+	if r := runCLI(t, "certs", "create", dir, "a"); r.Stdout != filepath.Join(dir, "a")+"\n" {
 		t.Errorf("renewing a returned %+v, want only the directory of a", r)
 	}
 	renewed, err := certs.Open(filepath.Join(dir, "a"), false)

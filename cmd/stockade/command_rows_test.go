@@ -47,20 +47,18 @@ func commandRows(t *testing.T) map[string]commandRow {
 	changing := func(args string) commandRow { return commandRow{args: words(args), changesCluster: true} }
 	exporting := commandRow{args: []string{filepath.Join(t.TempDir(), "export.xlsx")}, overwrites: words("FILE")}
 	keyFile := words("--gossip-key-file")
-	creatingToken := commandRow{args: words("new --role sell"), changesCluster: true, reads: words("--from-file")}
 	return map[string]commandRow{
 		"backup": {args: words("-"), protects: map[string]outputArgs{
 			"PLACE": fixed("--ops-url", backupNode),
 			"--to":  fixed("--ops-url", backupNode, "--to"),
 		}},
 		"backup verify":               {reads: words("FILE|DIR")},
-		"bench":                       {changesCluster: true, overwrites: words("--html --csv --result")},
+		"bench":                       {changesCluster: true, overwrites: words("--html --csv")},
 		"bench check":                 {reads: words("--slo")},
 		"bench list":                  {},
 		"buyer erase":                 changing("ann"),
 		"certs add-authority":         {},
 		"certs create":                {},
-		"certs make":                  {},
 		"certs remove-authority":      {args: []string{certsDir}},
 		"cluster add":                 {},
 		"cluster advance-time":        {changesCluster: true, needsYes: true},
@@ -131,9 +129,8 @@ func commandRows(t *testing.T) map[string]commandRow {
 		"sku undo":                    {args: words("job"), changesCluster: true, reversible: true},
 		"support":                     {setUp: supportArgs, protects: map[string]outputArgs{"--to": fixed("--ops-url", backupNode, "--to")}},
 		"token change":                changing("shop --new-secret"),
-		"token create":                creatingToken,
+		"token create":                {args: words("new --role sell"), changesCluster: true, reads: words("--from-file")},
 		"token list":                  {},
-		"token make":                  creatingToken,
 		"token revoke":                changing("shop"),
 		"top":                         {runsUntilStopped: true},
 		"version":                     {},

@@ -239,7 +239,7 @@ func (c *walkedCommand) checkValues(t *testing.T) {
 		return parseOnly(t, append(slices.Clone(c.words), "--"+flag+"="+value)...)
 	}
 	c.eachFlag(func(f *pflag.Flag) {
-		if f.Value.Type() == "bool" || f.Deprecated != "" {
+		if f.Value.Type() == "bool" {
 			return
 		}
 		isReset := c.isDocumentedReset(f)

@@ -72,6 +72,10 @@ func TestUnknownSettings(t *testing.T) {
 		path := testfile.Write(t, "stockade.yaml", "shrads: 5\n")
 		runCLI(t, "config", "print", "--config", path).ExpectCodeAndStderr(t, exitError, `"shrads"`, path, `did you mean "shards"?`)
 	})
+	t.Run("no similar setting", func(t *testing.T) {
+		path := testfile.Write(t, "stockade.yaml", "log-store: wal\n")
+		runCLI(t, "config", "print", "--config", path).ExpectCodeAndStderr(t, exitError, `unknown setting "log-store"`, path, "remove it")
+	})
 	t.Run("nested in the file", func(t *testing.T) {
 		path := testfile.Write(t, "stockade.yaml", "log:\n  format: json\n")
 		runCLI(t, "config", "print", "--config", path).ExpectCodeAndStderr(t, exitError, `"log.format"`, `did you mean "log-format"?`)

@@ -52,7 +52,7 @@ func TestDestructiveCommandPreviews(t *testing.T) {
 	expectRun(exitOK, "Return window: 30 days", "cluster", "status")
 
 	token = strings.TrimSpace(expectRun(exitOK, "stk_", "token", "create", "boss", "--role", "admin"))
-	expectRun(exitOK, "stk_", "token", "make", "shop", "--role", "sell", "--valid-for", "90d")
+	expectRun(exitOK, "stk_", "token", "create", "shop", "--role", "sell", "--valid-for", "90d")
 	expectRun(exitUsage, "negative", "token", "change", "shop", "--valid-for", "-1h")
 	expectRun(exitOK, "Last used: no use on record", "token", "revoke", "shop", "--dry-run")
 	expectRun(exitOK, "ago, from 127.0.0.1", "token", "revoke", "boss", "--dry-run")

@@ -87,8 +87,8 @@ func TestTokens(t *testing.T) {
 		r.ExpectCodeAndStderr(t, exitOK)
 		return r
 	}
-	runCLI(t, "token", "make", "shop", "--role", "admin", "--sku-prefix", "shop", "--ops-url", "http://"+router.Ops).ExpectCodeAndStderr(t, exitError, "without a SKU prefix")
-	file := testfile.Write(t, "token", token("make", "boss", "--role", "admin", "--ops-url", "http://"+dev.Ops).Stdout)
+	runCLI(t, "token", "create", "shop", "--role", "admin", "--sku-prefix", "shop", "--ops-url", "http://"+router.Ops).ExpectCodeAndStderr(t, exitError, "without a SKU prefix")
+	file := testfile.Write(t, "token", token("create", "boss", "--role", "admin", "--ops-url", "http://"+dev.Ops).Stdout)
 	wantStatus := func(at, secret string, want int) {
 		t.Helper()
 		await.Eventually(t, "the tokens at "+at, func() error {
@@ -109,7 +109,7 @@ func TestTokens(t *testing.T) {
 	runCLI(t, "sku", "get", "demo", "--ops-url", "http://"+dev.Ops).ExpectCodeAndStderr(t, exitError, "STOCKADE_TOKEN")
 	t.Setenv("STOCKADE_TOKEN", "@"+file)
 	runCLI(t, "sku", "get", "demo", "--ops-url", "http://"+dev.Ops).ExpectCodeAndStderr(t, exitOK)
-	shop := token("make", "shop", "--role", "sell", "--sku-prefix", "demo").Stdout
+	shop := token("create", "shop", "--role", "sell", "--sku-prefix", "demo").Stdout
 	wantStatus(router.HTTP, shop, http.StatusOK)
 	token("change", "shop", "--sku-prefix", "mug")
 	wantStatus(router.HTTP, shop, http.StatusForbidden)

@@ -3,7 +3,6 @@ package main
 import (
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -145,21 +144,8 @@ func TestExplainSuggestsOnlyCloseCodes(t *testing.T) {
 	}
 }
 
-func TestMakeIsCreate(t *testing.T) {
-	eachCommand(newRootCommand(), func(c *cobra.Command) {
-		if c.Name() != "make" {
-			return
-		}
-		create, _, err := c.Parent().Find([]string{"create"})
-		if err != nil || create.Name() != "create" || create.Flags().FlagUsages() != c.Flags().FlagUsages() || c.Hidden {
-			t.Errorf("%s is not a listed equivalent of create", c.CommandPath())
-		}
-	})
-	for _, name := range []string{"create", "make"} {
-		dir := filepath.Join(t.TempDir(), "certs")
-		r := runCLI(t, "certs", name, dir, "a=127.0.0.1")
-		if r.ExpectCodeAndStderr(t, exitOK); r.Stdout != filepath.Join(dir, "a")+"\n" {
-			t.Errorf("certs %s prints %q", name, r.Stdout)
-		}
+func TestMakeSuggestsCreate(t *testing.T) {
+	for _, group := range []string{"certs", "token"} {
+		runCLI(t, group, "make", "a").ExpectCodeAndStderr(t, exitUsage, `unknown command "make"`, `did you mean "create"?`)
 	}
 }

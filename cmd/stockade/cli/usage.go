@@ -31,8 +31,6 @@ func InstallUsageErrors(cmd *cobra.Command) {
 	cmd.DisableSuggestions = true // cobra would suggest destructive commands. See unknownCommandMessage.
 	validateArgs := cmd.Args
 	isGroup := !cmd.Runnable()
-	// By default, cobra prints pflag's deprecation warnings to standard output.
-	cmd.Flags().SetOutput(stderrWriter{cmd})
 	cmd.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		// If the subcommand does not exist, report that instead of its unknown flags.
 		if args := c.Flags().Args(); isGroup && len(args) > 0 {
@@ -60,13 +58,6 @@ func InstallUsageErrors(cmd *cobra.Command) {
 		InstallUsageErrors(sub)
 	}
 }
-
-// stderrWriter writes to a command's standard error. It looks the stream up at each write, because main sets the
-// stream after the commands are built.
-type stderrWriter struct{ *cobra.Command }
-
-// Write implements io.Writer.
-func (o stderrWriter) Write(p []byte) (int, error) { return o.ErrOrStderr().Write(p) }
 
 // WrongArgsMessage returns the error message for a wrong number of arguments.
 func WrongArgsMessage(c *cobra.Command, args []string) string {

@@ -61,8 +61,8 @@ The same steps replace a lost ca.key.`,
   stockade certs create certs
   stockade certs add-authority certs`,
 	}
-	cmd.AddCommand(newCreateCommandWithMakeAlias(newCertsCreateCommand)...)
 	cmd.AddCommand(
+		newCertsCreateCommand(),
 		newCAChangeCommand("add-authority", "Create a new CA and keep trusting the old one", afterAddingCA, addAuthority),
 		cli.WithWarning(newCAChangeCommand("remove-authority", "Stop trusting all CAs except the newest", afterRemovingCA, removeAuthority)),
 	)
@@ -118,8 +118,9 @@ func newCertsCreateCommand() *cobra.Command {
 	var routers []string
 	var days int
 	cmd := &cobra.Command{
-		Use:   "create DIR [NODE=ADDRESS,...]...",
-		Short: "Create or renew certificates for nodes and routers",
+		Use:        "create DIR [NODE=ADDRESS,...]...",
+		SuggestFor: []string{"make"},
+		Short:      "Create or renew certificates for nodes and routers",
 		Long: `Create certificates for nodes and routers. In a new directory, the command also
 creates a CA and a gossip key. Otherwise, DIR must contain the CA's key, ca.key.
 

@@ -55,8 +55,7 @@ A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
   stockade token revoke shop`,
 	}
 	cli.UseWallClock(group)
-	group.AddCommand(newCreateCommandWithMakeAlias(newTokenCreateCommand)...)
-	group.AddCommand(newTokenListCommand(), newTokenChangeCommand(), newTokenRevokeCommand())
+	group.AddCommand(newTokenCreateCommand(), newTokenListCommand(), newTokenChangeCommand(), newTokenRevokeCommand())
 	return group
 }
 
@@ -106,6 +105,7 @@ func newTokenCreateCommand() *cobra.Command {
 	var want api.PutTokenRequest
 	cmd := &cobra.Command{
 		Use: "create NAME --role ROLE", Short: "Create an API token and print it", Args: cobra.ExactArgs(1),
+		SuggestFor: []string{"make"},
 		Long: `Create an API token and print it. The cluster stores only a hash of the token, so
 it cannot be shown again.
 
