@@ -83,7 +83,7 @@ func (c *Client) discoverNodes(ctx context.Context, round int) {
 }
 
 // lookForRouter asks one bypassed address in each round whether it leads to a router of the cluster. Such a router may
-// have been down, or may have run an older release, when the client moved to the nodes.
+// have been down when the client moved to the nodes.
 func (c *Client) lookForRouter(ctx context.Context, clusterID string, round int) {
 	bypassed := c.nodes.bypassedSeeds()
 	if len(bypassed) == 0 {

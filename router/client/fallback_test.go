@@ -27,7 +27,7 @@ func (f *fakeNodes) reportFallback(host string) {
 }
 
 // TestClientSparesFallbackNode checks that calls are spread evenly over the other nodes, also after a change of leader.
-// Nodes of older releases report no fallback node.
+// Without a fallback node, all nodes share the calls.
 func TestClientSparesFallbackNode(t *testing.T) {
 	const calls = 60
 	f := &fakeNodes{reply: replyReservedOrAvailable}

@@ -13,7 +13,7 @@ import (
 //   - After [api.KindTemporary] or [api.KindUnknown], repeat the call later with the same key.
 //   - After [api.KindInvalid], first correct the request, token, address or cluster.
 //
-// Older releases of Stockade do not state a kind. Their rejections have KindInvalid.
+// An error without a kind, such as that of a gateway, never has KindRejected.
 func KindOf(err error) api.ProblemKind {
 	if err == nil {
 		return ""

@@ -34,7 +34,7 @@ type nodeList struct {
 	preferred *node   // The node that the cluster has last named for writes, or nil.
 
 	// routers is empty until a standalone router has responded at a configured address. From then on, it has all configured
-	// addresses except fallback nodes, because routers of older releases do not identify themselves.
+	// addresses except fallback nodes, because a router that is down cannot identify itself.
 	routers []*node
 }
 
@@ -239,7 +239,7 @@ func (l *nodeList) setDiscovered(found, regular []*node) {
 }
 
 // recordRouter records that a standalone router has responded at the address of n. No later response undoes that, because
-// the same load balancer can also lead to nodes, or to routers of an older release.
+// the same load balancer can also lead to nodes.
 func (l *nodeList) recordRouter(n *node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -100,8 +100,8 @@ func TestTurnsAndTokensTravelInBatches(t *testing.T) {
 	})
 }
 
-// TestOlderServerKeepsBatchesOfReservations lets the routes for turns and tokens return 404.
-func TestOlderServerKeepsBatchesOfReservations(t *testing.T) {
+// TestBlockedReadRoutesKeepBatchesOfReservations lets the routes for turns and tokens return 404.
+func TestBlockedReadRoutesKeepBatchesOfReservations(t *testing.T) {
 	f := &fakeNodes{latency: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
 		switch {
 		case strings.HasPrefix(q.path, reservationsPath):

@@ -138,7 +138,7 @@ func TestNodesAreLastResort(t *testing.T) {
 	}
 }
 
-// TestUnmarkedListIsNotFinal changes the process behind a load balancer. Routers of older releases do not mark their list.
+// TestUnmarkedListIsNotFinal changes the process behind a load balancer. Only a router marks its list.
 func TestUnmarkedListIsNotFinal(t *testing.T) {
 	f := newRoutedCluster()
 	f.setList("balancer:1", "c", false)

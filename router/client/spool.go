@@ -18,7 +18,7 @@ import (
 
 const (
 	// maxSnapshotPause is how long after its last event a snapshot counts as complete. Normally a checkpoint marks the
-	// end, but nodes of older releases send none while the stream is busy.
+	// end, but only once the stream has caught up with all shards.
 	maxSnapshotPause = 5 * time.Second
 	// spoolBufferBytes is the size from which a spool moves its compressed lines from memory to its file.
 	spoolBufferBytes = 1 << 20

@@ -186,7 +186,7 @@ func checkLostReads(r *batchingRound) {
 	}
 }
 
-// checkMissingRoute returns a scenario in which a node of an older release lacks the batch route of one kind of read.
+// checkMissingRoute returns a scenario in which a gateway blocks the batch route of one kind of read.
 // The client must send those reads alone, and keep batching all other calls.
 func checkMissingRoute(path, fault string, read, otherRead newRead) func(*batchingRound) {
 	return func(r *batchingRound) {

@@ -42,8 +42,7 @@ import (
 //	        "503 as shard-unavailable" chooses the error code.
 //	200 B   The request is lost, and the response has status 200 and the body B.
 //	slow    The request is delayed by slowRequestDelay.
-//	older   The parameter full is rejected, as by a node of an older release. Other requests are forwarded.
-//	no kind The request arrives, and its errors lack the field kind, as those of an older release do.
+//	no kind The request arrives, and its errors lack the field kind, as those of a gateway do.
 //	again   The previous fault repeats indefinitely.
 type faultyProxy struct {
 	t     *testing.T
@@ -112,13 +111,6 @@ func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "kill":
 		p.killLeader()
 		p.forward(w, r)
-	case "older":
-		if !r.URL.Query().Has("full") {
-			p.forward(w, r)
-			return
-		}
-		w.WriteHeader(http.StatusBadRequest)
-		_, _ = io.WriteString(w, `{"code":"invalid-request","status":400,"detail":"a test","errors":[{"parameter":"full"}]}`)
 	case "no kind":
 		response := httptest.NewRecorder()
 		p.forward(response, r)

@@ -32,7 +32,8 @@ type operation struct {
 // classes lists the values of x-stockade-class. The class decides how urgent a request is under overload.
 var classes = []string{"read", "demand", "action", "internal"}
 
-// maxIdentifyingResponseFields limits operation.ResponseFields. Older nodes can lack the required fields that follow.
+// maxIdentifyingResponseFields limits operation.ResponseFields. These fields suffice to recognize a
+// response, and a later release can add required fields that its predecessor does not send.
 const maxIdentifyingResponseFields = 2
 
 // field is an argument of an operation, or a property of an object.
@@ -111,7 +112,7 @@ type operationObject struct {
 	Responses   map[string]requestOrResponseBody // The key is the HTTP status.
 
 	Class string `json:"x-stockade-class"`
-	// AddedFields lists the fields that the first release did not have.
+	// AddedFields lists the fields that come last, in this order, so that a new field moves no positional argument.
 	AddedFields []string `json:"x-added"`
 }
 

@@ -552,7 +552,8 @@ abstract class Client
         $hasSeenSnapshot = false;
         for ($failures = 0, $began = false;; $failures++) {
             $node = $this->selector->current();
-            $events = $this->streamInFull($method, $path, $given);
+            [$url, $headers] = $this->compose($method, $path, $given + ['full' => 'true']);
+            $events = $this->stream($url, $headers);
             foreach ($hasSeenSnapshot ? self::spoolSnapshot($events) : $events as $event) {
                 if ($event instanceof StockadeError) {
                     $refused = ($event->problem['status'] ?? 500) < 500;
@@ -853,26 +854,6 @@ abstract class Client
     private function curlOptions(): array
     {
         return [\CURLOPT_HTTP_VERSION => \CURL_HTTP_VERSION_1_1] + ($this->ca === null ? [] : [\CURLOPT_CAINFO => $this->ca]);
-    }
-
-    /**
-     * Works like stream, but asks for events with all of their lines. A node that predates the parameter full rejects
-     * it. Such a node has no large carts, so its events are complete without the parameter.
-     *
-     * @param array<string, mixed> $given
-     */
-    private function streamInFull(string $method, string $path, array $given): \Generator
-    {
-        [$url, $headers] = $this->compose($method, $path, $given + ['full' => 'true']);
-        foreach ($this->stream($url, $headers) as $event) {
-            $invalidParts = $event instanceof StockadeError ? $event->problem['errors'] ?? [] : [];
-            if (\in_array('full', \array_column($invalidParts, 'parameter'), true)) {
-                [$url, $headers] = $this->compose($method, $path, $given);
-                yield from $this->stream($url, $headers);
-                return;
-            }
-            yield $event;
-        }
     }
 
     private static function isSnapshotEvent(mixed $event): bool

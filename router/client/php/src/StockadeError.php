@@ -39,7 +39,7 @@ final class StockadeError extends \RuntimeException
         $again = $unknown && $key !== null ? "; outcome unknown: retry with idempotency key $key" : '';
         parent::__construct($message . $again);
         $this->code = $problem['code'] ?? '';
-        $stated = $problem['kind'] ?? null; // Older releases state no kind, so their errors never end an order.
+        $stated = $problem['kind'] ?? null; // A gateway's error has no kind, so it never ends an order.
         $isKindKnown = in_array($stated, ['rejected', 'temporary', 'unknown'], true);
         $this->kind = match (true) {
             $stated === 'invalid', !$isKindKnown && !$retryable => 'invalid',

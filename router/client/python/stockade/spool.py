@@ -9,7 +9,7 @@ import zlib
 from typing import Any, Iterator, Mapping
 
 # A snapshot counts as complete after this many seconds without one of its events. Normally a checkpoint marks the end,
-# but nodes of older releases send none while the stream is busy.
+# but only once the stream has caught up with all shards.
 MAX_SNAPSHOT_PAUSE = 5.0
 EVENTS_PER_BLOCK = 256  # The number of events that a spool compresses together.
 
