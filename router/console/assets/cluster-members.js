@@ -6,7 +6,7 @@ import {ask, count, duration, el, json, keyed, say, text} from './ui.js';
 const SLOW_FSYNC_MS = 30;
 const MIN_DISK_FREE_RATIO = 0.1;
 
-const UNKNOWN = '–'; // A member that is down, or runs an older release, does not report its figures.
+const UNKNOWN = '–'; // A member that is down does not report its figures.
 const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'];
 const significantDigits = new Intl.NumberFormat(undefined, {maximumSignificantDigits: 3});
 

@@ -110,8 +110,7 @@ function story(r, again) {
     sold && [r.ended_at, el('b', {}, end > expires ? 'Confirmed after expiry (late payment accepted)' : 'Confirmed')],
     r.ready_at && [r.ready_at, 'All items in stock'], r.backordered && [null, 'Backordered: ', ...lines(r.backordered)],
     r.shipped && [null, el('b', {}, 'Shipped: '), ...lines(r.shipped)], r.returned && [null, el('b', {}, 'Returned or exchanged: '), ...lines(r.returned)],
-    toPack?.length && [null, el('b', {}, 'Left to pack: '), ...lines(toPack)],
-    !toPack && hasUnits && [null, 'The units that are left to pack are unknown.'],
+    toPack.length && [null, el('b', {}, 'Left to pack: '), ...lines(toPack)],
   ].filter(Boolean);
   const free = r.status === 'waiting' || (r.status === 'reserved' && expires > serverNow()) ? el('button.as-staff', {onclick: () => release(r, r.lines[0].sku, again)}, 'Release') : null;
   const buyer = hasUnknownSpelling(r) ? 'Buyer ID spelled differently' : r.buyer_id;

@@ -1,4 +1,4 @@
-// How much of a confirmed order is left to ship. An order from a node of an older release does not have that figure.
+// How much of a confirmed order is left to ship.
 
 /** @typedef {{sku: string, quantity: number}} Line */
 /** @typedef {{status: string, lines: Line[], shipped?: Line[], unshipped?: Line[], backordered?: Line[], untracked?: string[]}} Order */
@@ -9,7 +9,6 @@ const FULFILLMENT = {
   shipped: {label: 'Shipped', tone: 'success'},
   empty: {label: 'No remaining units', tone: 'neutral'},
   noGoods: {label: 'Nothing to ship', tone: 'neutral'},
-  unknown: {label: 'Confirmed', tone: 'neutral'},
 };
 
 // goodsIn returns those of an order's lines that have units and are goods. Untracked lines, such as postage, are not goods.
@@ -21,16 +20,14 @@ export function goodsIn(/** @type {Order} */ order, /** @type {Line[]} */ lines 
 // fulfillmentStatus returns the label and the tone of a confirmed order's badge.
 export function fulfillmentStatus(/** @type {Order} */ order) {
   if (!order.lines.some((line) => line.quantity)) return FULFILLMENT.empty;
-  if (!order.unshipped) return FULFILLMENT.unknown;
   if (goodsIn(order, order.lines).length === 0) return FULFILLMENT.noGoods;
   if (goodsIn(order, order.unshipped).length === 0) return FULFILLMENT.shipped;
   return goodsIn(order, order.shipped).length > 0 ? FULFILLMENT.partlyShipped : FULFILLMENT.unshipped;
 }
 
-// linesToPack returns the unshipped goods of an order that are not backordered. It returns undefined if they are unknown.
+// linesToPack returns the unshipped goods of an order that are not backordered.
 export function linesToPack(/** @type {Order} */ order) {
   if (order.status !== 'confirmed') return [];
-  if (!order.unshipped) return undefined;
   const backordered = new Map(order.backordered?.map((line) => [line.sku, line.quantity]));
   return goodsIn(order, order.unshipped)
     .map(({sku, quantity}) => ({sku, quantity: quantity - (backordered.get(sku) ?? 0)}))

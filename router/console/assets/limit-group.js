@@ -36,8 +36,8 @@ export async function findGroup(read, name, filter = '') {
     const group = await read('console/group', {limit_group: name, filter});
     return group.size > 0 ? {...group, name, data: inSizeOrder(group.data)} : null;
   } catch (error) {
-    // The text is not a valid name, the token has a SKU prefix, or a node of an earlier release has responded.
-    if ([400, 403, 404].includes(/** @type {{problem?: {status: number}}} */ (error).problem?.status ?? 0)) return null;
+    // The text is not a valid name, or the token has a SKU prefix.
+    if ([400, 403].includes(/** @type {{problem?: {status: number}}} */ (error).problem?.status ?? 0)) return null;
     throw error;
   }
 }

@@ -54,14 +54,13 @@ export function watch(sku = live.sku, scope = live.scope) {
 }
 
 async function read(sku, scope, signal) {
-  let isScopeUnknown = false; // A node of an earlier release has rejected the scope, and can show only a SKU.
   for (let pause = 250; !signal.aborted; pause = Math.min(2 * pause, 4000)) {
     const silence = new AbortController();
     const abortIfSilent = () => setTimeout(() => silence.abort(), MAX_SILENCE_MS);
     let timer = abortIfSilent();
     try {
       const options = {signal: AbortSignal.any([signal, silence.signal]), headers: {Accept: 'text/event-stream'}};
-      const answer = await request('GET', withParameters('console/stream', {sku, ...Object.fromEntries(new URLSearchParams(isScopeUnknown ? '' : scope))}), options);
+      const answer = await request('GET', withParameters('console/stream', {sku, ...Object.fromEntries(new URLSearchParams(scope))}), options);
       for await (const moment of lines(answer)) {
         clearTimeout(timer);
         timer = abortIfSilent();
@@ -69,7 +68,6 @@ async function read(sku, scope, signal) {
         pause = 250;
       }
     } catch (error) { // it is tried again; that the data are old is said
-      isScopeUnknown = !isScopeUnknown && scope === PRODUCT_SCOPE && error.problem?.status === 400;
       live.refused = error instanceof Refusal ? error.message : '';
       live.needsToken = error.problem?.status === 401;
       if (live.needsToken) live.isRestricted = false;

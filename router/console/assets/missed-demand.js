@@ -1,16 +1,13 @@
 // Missed demand, which the sales reports share.
 import {count, units} from './ui.js';
 
-/** @typedef {{missed_demand?: number, estimated_missed_demand?: number, sold_out_at?: string, refused_gone?: number,
- *   answers?: Record<string, number>}} Totals The totals of a SKU, a summary or a row of a history. */
-
-// During an upgrade, a node of an earlier release may respond, which counts only reservation requests.
-const counted = (/** @type {Totals} */ totals) => totals.missed_demand ?? totals.refused_gone ?? totals.answers['insufficient-stock'] ?? 0;
+/** @typedef {{missed_demand: number, estimated_missed_demand?: number, sold_out_at?: string}} Totals
+ *   The totals of a SKU, a summary or a row of a history. */
 
 // missedDemand returns the count or a draw's estimate, whichever is higher. Their sum could include a buyer twice.
-export const missedDemand = (/** @type {Totals} */ totals) => Math.max(counted(totals), totals.estimated_missed_demand ?? 0);
+export const missedDemand = (/** @type {Totals} */ totals) => Math.max(totals.missed_demand, totals.estimated_missed_demand ?? 0);
 
-export const isEstimate = (/** @type {Totals} */ totals) => missedDemand(totals) > counted(totals);
+export const isEstimate = (/** @type {Totals} */ totals) => missedDemand(totals) > totals.missed_demand;
 
 // describeMissedDemand returns the sum of some totals as text. After a sellout, a count of zero proves nothing, because
 // buyers who see "Sold out" send no request.

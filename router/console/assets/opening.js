@@ -22,8 +22,8 @@ async function readCheck(response) {
     return await response;
   } catch (error) {
     const status = error.problem?.status;
-    // The change itself reports an invalid field. An earlier release has no check.
-    if (status === 400 || status === 404) return {};
+    // The change itself reports an invalid field.
+    if (status === 400) return {};
     if (status === 401 || status === 403) throw error;
     return {warning: `Stockade could not check whether this change admits waiting buyers. ${error.message}`};
   }

@@ -128,7 +128,7 @@ function unlistedGroupNotice() {
   return {element, update(m) {
     element.hidden = !m.group_unlisted || !m.sku.limit_group;
     if (element.hidden) return;
-    text(sentence, `This page shows and changes only one SKU of the limit group ${m.sku.limit_group}. The group has more than 100 SKUs, or Stockade is being upgraded.`);
+    text(sentence, `This page shows and changes only one SKU of the limit group ${m.sku.limit_group}. The group has more than 100 SKUs.`);
     all.href = groupListLink(m.sku.limit_group);
   }};
 }
@@ -141,7 +141,7 @@ function quiet(draws, pinnedGroup, former) {
     former.element.hidden = !isDissolved;
     if (m.uncounted) text(title, 'Live data is unavailable');
     else if (isDissolved) text(title, 'These SKUs no longer share a limit');
-    else if (pinnedGroup) text(title, m.group_unlisted ? `The SKUs of ${pinnedGroup} can’t be listed during the upgrade` : `Limit group ${pinnedGroup} was not found`);
+    else if (pinnedGroup) text(title, m.group_unlisted ? `The SKUs of ${pinnedGroup} can’t be listed right now` : `Limit group ${pinnedGroup} was not found`);
     else if (draws.isRunning()) text(title, 'A draw is running');
     else text(title, draws.isScheduled() ? 'A draw is scheduled' : 'No sales activity right now');
     why.hidden = Boolean(pinnedGroup) && !m.uncounted;

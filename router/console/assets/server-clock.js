@@ -25,7 +25,7 @@ function readingOf(/** @type {string | null} */ time) {
 // readServerTime asks the server for its time. Unlike serverNow, it throws instead of estimating.
 export async function readServerTime() {
   const response = await fetch('console/time', {cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS)});
-  // Even an error has a date, which is a better first estimate than the browser's. An earlier release responds with 404.
+  // Even an error has a date, which is a better first estimate than the browser's.
   reading ??= readingOf(response.headers.get('Date'));
   const shardTime = response.ok && readingOf(await response.json());
   if (!shardTime) throw new Error(`The response with HTTP status ${response.status} does not contain the server’s time.`);

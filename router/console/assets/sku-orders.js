@@ -45,7 +45,6 @@ function describeList(orderCount, hasMore) {
 
 function orderRow(sku, order) {
   const unitsIn = (lines = []) => count(lines.find((line) => line.sku === sku)?.quantity ?? 0);
-  const toPack = linesToPack(order);
   const cells = [
     el('a', {href: `#/find/${order.id}`}, order.reference ?? order.id),
     stamp(order.created_at),
@@ -53,7 +52,7 @@ function orderRow(sku, order) {
     order.buyer_id ?? '–',
     unitsIn(order.lines),
     unitsIn(order.shipped),
-    toPack ? unitsIn(toPack) : 'Unknown',
+    unitsIn(linesToPack(order)),
   ];
   return el('tr', {}, ...cells.map((cell) => el('td', {}, cell)));
 }
