@@ -7,7 +7,6 @@ Staff can cancel, exchange or ship units in Stockade, so the parcel comes from S
 """
 
 import json
-from collections import Counter
 from sqlite3 import Row
 
 from checkout import Changes, Checkouts, new_key
@@ -22,12 +21,8 @@ def has_units(order: Reservation | LateReturn) -> bool:
 
 
 def left_to_ship(order: Reservation) -> list[Line]:
-    if "unshipped" in order:
-        return [{"sku": line["sku"], "quantity": line["quantity"]} for line in order["unshipped"]]
-    # Before format 9, Stockade lacks that field. This difference is too low if the buyer has sent units back.
-    units = Counter({line["sku"]: line["quantity"] for line in order["lines"]})
-    units -= Counter({line["sku"]: line["quantity"] for line in order.get("shipped", [])})
-    return [{"sku": sku, "quantity": quantity} for sku, quantity in units.items()]
+    # The field is absent if a restore has lost the confirmation. Stockade then rejects the shipment.
+    return [{"sku": line["sku"], "quantity": line["quantity"]} for line in order.get("unshipped", order["lines"])]
 
 
 class FulfillmentCheckouts(Checkouts):

@@ -578,7 +578,7 @@ class ConfigurationTest(SaleTest):
 
     def test_error_responses_to_applied_requests(self) -> None:
         internal_error = {"status": 500, "code": "internal-error", "kind": "unknown", "detail": "A bug."}
-        without_kind = {"status": 409, "code": "insufficient-stock", "detail": "An older release."}
+        without_kind = {"status": 409, "code": "insufficient-stock", "detail": "A gateway has removed the kind."}
         for status, body in (500, json.dumps(internal_error)), (502, "Bad Gateway"), (409, json.dumps(without_kind)):
             for path, state in ("/reservations", "reserving"), ("/extend", "extending"), ("/confirm", "confirming"):
                 with self.subTest(status=status, path=path):
