@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"net/http"
-	"strings"
 	"testing"
 
 	"stockade/router/api"
@@ -39,9 +38,5 @@ func TestEraseBuyer(t *testing.T) {
 	}
 	if eventCount == 0 {
 		t.Error("got no event for the erasure, want at least one")
-	}
-	first := h.do("GET", "/v1/events?after="+after, "", "User-Agent: Go-http-client/1.1").wantStatus(http.StatusOK)
-	if text := string(first.body); strings.Contains(text, string(api.EventBuyerErased)) || !strings.Contains(text, string(api.EventReturned)) {
-		t.Errorf("the first release's Go client received %s, want the return but not the erasure", text)
 	}
 }

@@ -28,9 +28,9 @@ func (h *harness) currentEventCursor() (cursor string) {
 }
 
 // eventsAfter returns the events after a cursor.
-func (h *harness) eventsAfter(after string) (all []api.Event) {
+func (h *harness) eventsAfter(after string, headers ...string) (all []api.Event) {
 	h.t.Helper()
-	for line := range bytes.Lines(h.do("GET", "/v1/events?after="+after, "").wantStatus(http.StatusOK).body) {
+	for line := range bytes.Lines(h.do("GET", "/v1/events?after="+after, "", headers...).wantStatus(http.StatusOK).body) {
 		var e api.Event
 		if err := json.Unmarshal(line, &e); err != nil {
 			h.t.Fatal(err)
@@ -38,6 +38,43 @@ func (h *harness) eventsAfter(after string) (all []api.Event) {
 		all = append(all, e)
 	}
 	return all
+}
+
+// TestPlainGoClientReceivesEveryEvent compares the stream for the headers of a plain http.Get with that of other clients.
+func TestPlainGoClientReceivesEveryEvent(t *testing.T) {
+	h := newHarness(t)
+	h.do("PUT", "/v1/skus/kite", `{"on_hand":0,"backorder_limit":1}`).wantStatus(http.StatusCreated)
+	after := h.currentEventCursor()
+	order := h.sellUnits("kite", 1, "ann")
+	h.do("POST", "/v1/skus/kite/restock", `{"quantity":1}`, "Idempotency-Key: r").wantStatus(http.StatusOK)
+	const exchange = `{"instead_of":[{"sku":"kite","quantity":1}],"lines":[{"sku":"mug","quantity":1}]}`
+	h.do("POST", order+"/exchange", exchange, "Idempotency-Key: e").wantStatus(http.StatusOK)
+	h.do("POST", "/v1/buyers/erase", `{"buyer_id":"ann"}`).wantStatus(http.StatusOK)
+	h.purgeReservations("ann")
+	h.do("POST", order+"/ship", "").wantStatus(http.StatusOK)
+	shipment := fmt.Sprintf(`{"happened_at":%q}`, api.Time(h.shards.LogTime))
+	h.do("POST", order+"/cancel-shipment", shipment, "Idempotency-Key: c").wantStatus(http.StatusOK)
+
+	typesFor := func(header string) (types []api.EventType) {
+		for _, e := range h.eventsAfter(after, header) {
+			if e.Type != "" {
+				types = append(types, e.Type)
+			}
+		}
+		slices.Sort(types)
+		return types
+	}
+	got := typesFor("User-Agent: Go-http-client/1.1")
+	if want := typesFor("Accept: application/x-ndjson"); !slices.Equal(got, want) {
+		t.Errorf("a plain Go client received %v, want %v", got, want)
+	}
+	for _, want := range []api.EventType{
+		api.EventReady, api.EventExchanged, api.EventBuyerErased, api.EventShippedLate, api.EventShipmentCanceled,
+	} {
+		if !slices.Contains(got, want) {
+			t.Errorf("a plain Go client received %v, want also %s", got, want)
+		}
+	}
 }
 
 // TestEventFormatsAndFilters covers NDJSON and server-sent events, and the filtering by SKU and by token. The

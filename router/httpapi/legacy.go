@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"net/http"
-	"strings"
 	"time"
 
 	"stockade/router/api"
@@ -23,11 +22,4 @@ func (c *call) stopSalesByPausingSKUs(stop bool) error {
 	}
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout))
 	return c.writeJSONOrFail(api.Sales{BySKU: result}, nil)
-}
-
-// isFirstReleaseGoClient reports whether a request comes from the Go client of the first release, which is the only
-// client that sends no Accept header. That release's webhook exporter stops at events that have neither a reservation
-// nor a SKU.
-func isFirstReleaseGoClient(h http.Header) bool {
-	return h.Get("Accept") == "" && strings.HasPrefix(h.Get("User-Agent"), "Go-http-client/")
 }
