@@ -12,7 +12,6 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
-	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
 )
 
@@ -26,7 +25,7 @@ type steppedNode struct {
 }
 
 func newSteppedNode(t *testing.T) *steppedNode {
-	n := &steppedNode{t: t, log: events.NewLog(1 << 20), cluster: Cluster{Format: format.Newest, ActiveShards: 1}}
+	n := &steppedNode{t: t, log: events.NewLog(1 << 20), cluster: Cluster{ActiveShards: 1}}
 	n.replace()
 	return n
 }
@@ -106,7 +105,7 @@ func TestGaps(t *testing.T) {
 			noError(n.t, n.store.Close())
 			noError(n.t, n.store.replaceCorruptFile(errors.New("test")))
 		}, []Period{{-60, 61}}},
-		"an upgrade": {func(n *steppedNode) {
+		"a file from before format 8": {func(n *steppedNode) {
 			noError(n.t, n.store.update(func(tx *bbolt.Tx) error { return tx.Bucket(stateBucket).Delete(progressKey("0")) }))
 			n.restart()
 		}, []Period{{-60, 0}}},

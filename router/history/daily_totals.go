@@ -109,8 +109,8 @@ func (r *Row) drawNumbers() [2]*int64 {
 const format9NumbersMarker = 1
 
 // encodeDailyTotal returns the unit counts as varints, followed by each response code, a zero byte and its count. The
-// numbers of format 9 follow, unless all are zero. A draw comes last, where earlier releases ignore it. A long report
-// decodes hundreds of totals for each SKU, for which JSON is too slow.
+// numbers of format 9 follow, unless all are zero. A draw comes last, if there is one. A long report decodes hundreds
+// of totals for each SKU, for which JSON is too slow.
 func encodeDailyTotal(total *Row) (b []byte) {
 	counts := total.unitCounts()
 	b = appendVarints(b, counts[:])

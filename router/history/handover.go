@@ -31,7 +31,6 @@ var (
 	errNodeIsLeaving    = errors.New("the node is being removed")
 	errPeerIsDown       = errors.New("the node is not connected")
 	errReceiverIsBehind = errors.New("the node has not counted all events yet")
-	errPeerIsOld        = errors.New("the node runs an older version")
 )
 
 // handoverPage is a part of the store of another node. Storing a page is idempotent.
@@ -197,9 +196,6 @@ func (r *Recorder) deliverPage(ctx context.Context, to shardrpc.Node, d *deliver
 	switch {
 	case err != nil:
 		return err
-	case receipt == nil:
-		d.cursor = endOfPages
-		return errPeerIsOld
 	case receipt.EntriesBehind > 0:
 		if receipt.EntriesBehind < d.entriesBehind {
 			d.entriesBehind = receipt.EntriesBehind
@@ -213,14 +209,13 @@ func (r *Recorder) deliverPage(ctx context.Context, to shardrpc.Node, d *deliver
 	return nil
 }
 
-// sendPage sends a page, and splits it if it is too long for one request. The receipt is nil if the receiver's release
-// ignores pages.
+// sendPage sends a page, and splits it if it is too long for one request.
 func sendPage(ctx context.Context, to shardrpc.Node, page handoverPage) (*handoverReceipt, error) {
 	encoded := encodeMessage(request{Handover: &page})
 	if len(encoded) > shardrpc.MaxSalesHistoryRequestSize && page.Batch.itemCount() > 1 {
 		first, second := page, page
 		first.Batch, second.Batch = page.Batch.halves()
-		if receipt, err := sendPage(ctx, to, first); err != nil || receipt == nil || receipt.EntriesBehind > 0 {
+		if receipt, err := sendPage(ctx, to, first); err != nil || receipt.EntriesBehind > 0 {
 			return receipt, err
 		}
 		return sendPage(ctx, to, second)
@@ -230,6 +225,11 @@ func sendPage(ctx context.Context, to shardrpc.Node, page handoverPage) (*handov
 		return nil, err
 	}
 	var result response
-	err = decodeMessage(body, &result)
-	return result.Receipt, err
+	if err := decodeMessage(body, &result); err != nil {
+		return nil, err
+	}
+	if result.Receipt == nil {
+		return nil, errors.New("the response has no receipt")
+	}
+	return result.Receipt, nil
 }

@@ -16,7 +16,6 @@ import (
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
-	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
 )
 
@@ -86,7 +85,7 @@ func (c *shrinkingCluster) currentMembers() map[shardrpc.NodeID]shardrpc.Node {
 func (c *shrinkingCluster) config() Cluster {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return Cluster{Format: format.Newest, ActiveShards: 1, ActiveShardHosts: [][]string{c.hosts}, LeavingNodes: c.leaving}
+	return Cluster{ActiveShards: 1, ActiveShardHosts: [][]string{c.hosts}, LeavingNodes: c.leaving}
 }
 
 func (c *shrinkingCluster) recorder(id shardrpc.NodeID) *Recorder {
@@ -287,7 +286,7 @@ func TestErasureOvertakesPage(t *testing.T) {
 	})
 }
 
-// TestLeavingNodeRejectsRows uses senders that do not know about the removal, like those of earlier releases.
+// TestLeavingNodeRejectsRows uses senders that do not know about the removal.
 func TestLeavingNodeRejectsRows(t *testing.T) {
 	c := newTestCluster(t, 4)
 	c.nodes["n4"].store.noteHandoverProgress()

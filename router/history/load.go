@@ -38,11 +38,11 @@ func (s *Store) LoadHour(all []Series) error {
 	})
 }
 
-// FinishLoad switches the store to format 8, builds all totals, and records that the store covers a period for all
-// shards. LoadHour must not be called afterward.
+// FinishLoad builds all totals, and records that the store covers a period for all shards. LoadHour must not
+// be called afterward.
 func (s *Store) FinishLoad(covered Period, shardCount int) error {
-	err := s.enableFormat8()
-	for added := err == nil; added; {
+	var err error
+	for added := true; added; {
 		added, err = s.buildSomeTotals(time.Now())
 	}
 	if err != nil {

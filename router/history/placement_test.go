@@ -103,7 +103,7 @@ func (c *testCluster) sell() {
 	c.sellWith(func(r *Recorder) { r.sendBatch(r.takeBatch()) })
 }
 
-// sellAsFormat5 is like sell, but sends the counts to all nodes, as the releases of formats 4 and 5 do.
+// sellAsFormat5 is like sell, but stores the counts on all nodes, like the rows from formats 4 and 5.
 func (c *testCluster) sellAsFormat5() {
 	c.sellWith(func(r *Recorder) { sendInParts(r.takeBatch(), c.members(), slices.Collect(maps.Keys(c.nodes)), nil) })
 }
@@ -265,7 +265,7 @@ func TestReportsStayCompleteThroughChanges(t *testing.T) {
 			c.sell()
 			c.nodes["n2"].losesReplies = false
 		},
-		"an older release writes": (*testCluster).sellAsFormat5,
+		"rows from format 5": (*testCluster).sellAsFormat5,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newTestCluster(t, 9)

@@ -96,8 +96,8 @@ func (p *shardProgress) skipTo(next events.Position) {
 // machine's time, so that an advance of Config.Now does not make a replica seem behind.
 func (p *shardProgress) isCurrent(now time.Time) bool { return now.Sub(p.caughtUpAt) < currentFor }
 
-// progressKey returns the key of a shard's progress in stateBucket. All releases also store the log index alone, under
-// the shard's number.
+// progressKey returns the key of a shard's progress in stateBucket. The log index is also stored alone, under
+// the shard's number. A file from before format 8 has only that index.
 func progressKey(shard string) []byte { return []byte("progress " + shard) }
 
 func putProgress(tx *bbolt.Tx, byShard map[string]*shardProgress) (err error) {

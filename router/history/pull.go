@@ -106,7 +106,7 @@ func (p *pull) obstacle() error {
 		return errPeerIsDown
 	}
 	failure := p.failure.Load()
-	if failure != nil && (errors.Is(failure.last, errPeerIsOld) || time.Since(failure.since) >= peerFailureTimeout) {
+	if failure != nil && time.Since(failure.since) >= peerFailureTimeout {
 		return failure.last
 	}
 	return nil
@@ -223,7 +223,7 @@ func (p *pull) readAhead(ctx context.Context, at pageCursor, pages chan<- *pulle
 func (p *pull) fetch(ctx context.Context, at pageCursor) (*pulledPage, error) {
 	for retry := newBackoff(); ; {
 		if !isConnected(p.from) {
-			p.failure.Store(nil) // The peer may return with another release.
+			p.failure.Store(nil) // A peer that returns gets the whole peerFailureTimeout again.
 			return nil, errPeerIsDown
 		}
 		pulled, err := p.fetchOnce(ctx, at)
@@ -235,7 +235,7 @@ func (p *pull) fetch(ctx context.Context, at pageCursor) (*pulledPage, error) {
 			return nil, ctx.Err()
 		}
 		failure := &peerFailure{since: time.Now(), last: err}
-		if earlier := p.failure.Load(); earlier != nil && !errors.Is(earlier.last, errPeerIsOld) {
+		if earlier := p.failure.Load(); earlier != nil {
 			failure.since = earlier.since
 		}
 		p.failure.Store(failure)
@@ -258,7 +258,7 @@ func (p *pull) fetchOnce(ctx context.Context, at pageCursor) (*pulledPage, error
 		return nil, err
 	}
 	if result.Page == nil || result.Page.Page.Batch == nil {
-		return nil, errPeerIsOld
+		return nil, errors.New("the response has no page")
 	}
 	result.Page.requestedAt = requestedAt
 	result.Page.receivedAt = time.Now()

@@ -176,7 +176,7 @@ func (r *Recorder) revisePullPlan(peers map[shardrpc.NodeID]shardrpc.Node, runni
 	}
 	shards := r.ownShards()
 	var plan pullPlan
-	if json.Unmarshal(saved, &plan) != nil { // An earlier release has filled the store.
+	if json.Unmarshal(saved, &plan) != nil { // A store from before pull plans existed needs no copy.
 		plan = pullPlan{Shards: shards}
 	}
 	for id, p := range running {

@@ -18,7 +18,6 @@ import (
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
-	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
 )
 
@@ -34,7 +33,7 @@ type liveNode struct {
 	lag        time.Duration   // The replica receives each event this much later.
 
 	isDown     atomic.Bool
-	isReleased atomic.Bool                   // The node ignores requests for pages.
+	failsPages atomic.Bool                   // Requests for pages fail.
 	afterRead  atomic.Pointer[func(request)] // It runs before the node sends a response.
 }
 
@@ -50,8 +49,8 @@ func (n *liveNode) CallSalesHistory(ctx context.Context, encoded []byte) ([]byte
 	if err := decodeMessage(encoded, &q); err != nil || n.isDown.Load() {
 		return nil, errors.New("connection refused")
 	}
-	if q.Page != nil && n.isReleased.Load() {
-		return encodeMessage(response{}), nil
+	if q.Page != nil && n.failsPages.Load() {
+		return nil, errors.New("input/output error")
 	}
 	body, err := n.store.HandleRequest(ctx, encoded)
 	if hook := n.afterRead.Load(); hook != nil {
@@ -128,7 +127,7 @@ func (c *liveCluster) run(cfg Config) (r *Recorder, stop func()) {
 	cfg.Cluster = func() Cluster {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return Cluster{Format: format.Newest, ActiveShards: 1, ActiveShardHosts: [][]string{c.hosts}, Incarnations: maps.Clone(c.incarnations)}
+		return Cluster{ActiveShards: 1, ActiveShardHosts: [][]string{c.hosts}, Incarnations: maps.Clone(c.incarnations)}
 	}
 	r = NewRecorder(cfg)
 	ctx, cancel := context.WithCancel(c.t.Context())
@@ -345,40 +344,37 @@ func TestPageCoversOnlyCountedEvents(t *testing.T) {
 // TestPullFromUnavailablePeer uses a peer that has the only erased copy of a record. The peer must not delay the new node,
 // which must remember the peer across a restart.
 func TestPullFromUnavailablePeer(t *testing.T) {
-	for _, isReleased := range []bool{false, true} {
-		simtime.Test(t, func(t *testing.T) {
-			c := newLiveCluster(t, 3)
-			peer := c.nodes["n3"]
-			noError(t, c.nodes["n2"].store.WriteBatch(recordOfAnn(), nil))
-			noError(t, peer.store.WriteBatch(recordOfAnn(), nil))
-			noError(t, peer.store.eraseBuyer("ann"))
-			node := c.replace("n1")
-			peer.isDown.Store(!isReleased)
-			peer.isReleased.Store(isReleased)
-			noError(t, peer.store.WriteBatch(&Batch{TokenUses: map[string]TokenUse{"shop": {At: 1}}}, nil))
-			node.start()
-			if took := node.awaitCopy(); took > time.Second {
-				t.Errorf("the copy took %v of virtual time, want at most a second", took)
-			}
-			if got := node.store.UncopiedPeers(); !slices.Equal(got, []shardrpc.NodeID{"n3"}) {
-				t.Errorf("the uncopied peers are %v, want n3", got)
-			}
-			node.stop()
-			peer.isDown.Store(false)
-			peer.isReleased.Store(true)
-			node.start()
-			time.Sleep(erasureMemory)
-			peer.isReleased.Store(false)
-			time.Sleep(2 * handoverRetryInterval)
-			if uses, err := node.store.readTokenUses(); len(uses) != 1 || err != nil {
-				t.Errorf("the new node has the token uses %v (error %v), want those of the peer", uses, err)
-			}
-			if got := node.store.UncopiedPeers(); len(got) > 0 {
-				t.Errorf("the uncopied peers are %v after the copy, want none", got)
-			}
-			expectErasedRecord(t, node.store)
-		})
-	}
+	simtime.Test(t, func(t *testing.T) {
+		c := newLiveCluster(t, 3)
+		peer := c.nodes["n3"]
+		noError(t, c.nodes["n2"].store.WriteBatch(recordOfAnn(), nil))
+		noError(t, peer.store.WriteBatch(recordOfAnn(), nil))
+		noError(t, peer.store.eraseBuyer("ann"))
+		node := c.replace("n1")
+		peer.isDown.Store(true)
+		noError(t, peer.store.WriteBatch(&Batch{TokenUses: map[string]TokenUse{"shop": {At: 1}}}, nil))
+		node.start()
+		if took := node.awaitCopy(); took > time.Second {
+			t.Errorf("the copy took %v of virtual time, want at most a second", took)
+		}
+		if got := node.store.UncopiedPeers(); !slices.Equal(got, []shardrpc.NodeID{"n3"}) {
+			t.Errorf("the uncopied peers are %v, want n3", got)
+		}
+		node.stop()
+		peer.isDown.Store(false)
+		peer.failsPages.Store(true)
+		node.start()
+		time.Sleep(erasureMemory)
+		peer.failsPages.Store(false)
+		time.Sleep(2 * handoverRetryInterval)
+		if uses, err := node.store.readTokenUses(); len(uses) != 1 || err != nil {
+			t.Errorf("the new node has the token uses %v (error %v), want those of the peer", uses, err)
+		}
+		if got := node.store.UncopiedPeers(); len(got) > 0 {
+			t.Errorf("the uncopied peers are %v after the copy, want none", got)
+		}
+		expectErasedRecord(t, node.store)
+	})
 }
 
 // TestErasureOvertakesPulledPage erases a buyer after the peer has read the record, and before the new node stores it.

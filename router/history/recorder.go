@@ -12,7 +12,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/raftfsm/events"
-	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
 )
 
@@ -46,8 +45,8 @@ const (
 type Batch struct {
 	Series       []Series            `json:"rows,omitempty"`
 	AuditRecords []AuditRecord       `json:"notes,omitempty"`
-	TokenUses    map[string]TokenUse `json:"uses,omitempty"`      // By token.
-	SKUListParts []SKUListPart       `json:"sku_lists,omitempty"` // Releases before format 6 ignore them.
+	TokenUses    map[string]TokenUse `json:"uses,omitempty"` // By token.
+	SKUListParts []SKUListPart       `json:"sku_lists,omitempty"`
 }
 
 // Series contains the rows of one SKU from one source.
@@ -99,7 +98,6 @@ type Config struct {
 
 // Cluster contains the parts of the cluster's current configuration that affect the history.
 type Cluster struct {
-	Format           format.Version
 	ActiveShards     int
 	AnchorShards     int   // The number of shards for allocator.AnchorShard.
 	RestoredBackupAt int64 // The Unix time of the backup that was restored, or 0.
@@ -113,7 +111,7 @@ func (cfg Config) withDefaults() Config {
 	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, DefaultMaxBytes)
 	if cfg.Cluster == nil {
 		cfg.Cluster = func() Cluster {
-			return Cluster{Format: format.Newest, ActiveShards: cfg.ShardCount, AnchorShards: cfg.ShardCount}
+			return Cluster{ActiveShards: cfg.ShardCount, AnchorShards: cfg.ShardCount}
 		}
 	}
 	if cfg.SpareDiskBytes == nil {

@@ -15,7 +15,7 @@ import (
 
 // Row contains the activity of one SKU in one second or a longer interval, as counted by one source.
 //
-// allocator.UnitChange defines the numbers of units. Rows that a release before format 6 wrote have no Returned,
+// allocator.UnitChange defines the numbers of units. Rows from before format 6 have no Returned,
 // RemovedFromCommitted or WaitlistSetAsideDelta.
 type Row struct {
 	At                    int64          `json:"t"` // The start of the interval in Unix seconds.
@@ -33,7 +33,7 @@ type Row struct {
 	// in daily totals and in the results of queries for sums.
 	Replenished int64 `json:"g,omitempty"`
 
-	// The remaining fields are zero before format 9.
+	// The remaining fields are zero in rows from before format 9.
 
 	// SoldOutAt is the first Unix second in which a reservation took the SKU's last available unit, or 0.
 	SoldOutAt int64 `json:"x,omitempty"`
@@ -42,13 +42,13 @@ type Row struct {
 	PolicyDelta     int64 `json:"p,omitempty"`
 	// OtherMissedDemand is the missed demand that Responses does not count for this SKU. See MissedDemand.
 	OtherMissedDemand int64 `json:"m,omitempty"`
-	// Draw is the last draw in which the SKU sold out, or zero. It is set only together with SoldOutAt. Earlier releases
-	// of formats 9 and 10 drop it from their copies.
+	// Draw is the last draw in which the SKU sold out, or zero. It is set only together with SoldOutAt. Stored rows of
+	// formats 9 and 10 can lack it.
 	Draw Draw `json:"d,omitzero"`
 }
 
 // MissedDemand returns how often the SKU had too few units for a line of a reservation request or for a purchase token.
-// Before format 9, it includes only the first short line of each request.
+// In rows from before format 9, it includes only the first short line of each request.
 func (r *Row) MissedDemand() int64 { return r.Responses[CodeInsufficientStock] + r.OtherMissedDemand }
 
 // ResponseCounts maps a problem code, or "ok" for a successful reservation, to a number of responses. Rows share

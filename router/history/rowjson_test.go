@@ -12,7 +12,7 @@ import (
 	"stockade/internal/testutil/testseed"
 )
 
-// TestRowsAsJSON compares the encoding and decoding of rows with encoding/json, which earlier releases use.
+// TestRowsAsJSON compares the encoding and decoding of rows with encoding/json, which has written stored rows.
 func TestRowsAsJSON(t *testing.T) {
 	same := func(rows []Row) bool {
 		want, err := json.Marshal(rows)

@@ -26,10 +26,10 @@ type request struct {
 	TokenUses  bool          `json:"uses,omitempty"`  // Requests the last use of each token.
 	EraseBuyer string        `json:"erase,omitempty"` // Erases this buyer ID from all audit records.
 
-	CatalogTotals *Period `json:"catalog,omitempty"` // Releases before format 8 ignore it.
+	CatalogTotals *Period `json:"catalog,omitempty"`
 
-	Handover *handoverPage `json:"handover,omitempty"` // A release that ignores it returns no receipt.
-	Page     *pageQuery    `json:"page,omitempty"`     // A release that ignores it returns no page.
+	Handover *handoverPage `json:"handover,omitempty"`
+	Page     *pageQuery    `json:"page,omitempty"`
 }
 
 // RowQuery selects the rows of one SKU in a time range.
@@ -200,8 +200,6 @@ func mergeAuditRecords(all []response, query *AuditQuery) []AuditRecord {
 	for i := range all {
 		records = append(records, all[i].AuditRecords...)
 	}
-	// Nodes of earlier releases return audit records and undo chunks together.
-	records = slices.DeleteFunc(records, func(n AuditRecord) bool { return !query.matchesUndoOrAuditID(n.ID) })
 	slices.SortStableFunc(records, func(a, b AuditRecord) int { return bytes.Compare(b.Cursor(), a.Cursor()) })
 	var merged []AuditRecord
 	for _, record := range records {

@@ -43,7 +43,6 @@ func writeRows(t *testing.T, s *Store, sku string, rows ...Row) {
 // buildTotals runs up to the given number of transactions that build totals.
 func buildTotals(t *testing.T, s *Store, transactions int) {
 	t.Helper()
-	noError(t, s.enableFormat8())
 	for range transactions {
 		added, err := s.buildSomeTotals(time.Now())
 		noError(t, err)

@@ -16,7 +16,7 @@ const (
 	// DefaultMaxBytes is the default size limit of a store.
 	DefaultMaxBytes = 4 << 30
 	// MinMaxBytes is the lowest size limit that can be configured.
-	MinMaxBytes = legacyMaxBytes
+	MinMaxBytes = 256 << 20
 
 	// A file is rewritten once its size exceeds oversizePercent of the limit. The margin leaves room for the pages
 	// that transactions copy.
@@ -31,10 +31,6 @@ var errNoRoomForCopy = errors.New("cannot shrink " + FileName + " because the di
 
 // setSizeLimit sets the limit for EnforceRetention.
 func (s *Store) setSizeLimit(now time.Time, configuredBytes, spareDiskBytes int64) {
-	if !s.usesFormat8() {
-		s.maxBytes = legacyMaxBytes
-		return
-	}
 	s.maxBytes = min(configuredBytes, s.growthLimit(now, spareDiskBytes))
 	s.isLimitedByDisk = s.maxBytes < configuredBytes
 }

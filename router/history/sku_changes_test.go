@@ -95,18 +95,18 @@ func TestSKUListIsStoredBesideBufferedRows(t *testing.T) {
 	}
 }
 
-// TestNodeWithoutSKUListsIsOverruled checks that a node of an earlier release, which stores only the records, does not
-// affect the result. The matching records lie behind more than a page of others.
+// TestNodeWithoutSKUListsIsOverruled checks that a node that has only the records, for example after its file was full,
+// does not affect the result. The matching records lie behind more than a page of others.
 func TestNodeWithoutSKUListsIsOverruled(t *testing.T) {
-	old, current := openSmallStore(t), openSmallStore(t)
-	r := recorderForStores(old, current)
+	withoutLists, complete := openSmallStore(t), openSmallStore(t)
+	r := recorderForStores(withoutLists, complete)
 	batch := batchWithRecord(largeChange(1)) // No node has the list of this record.
 	for at, sku := range slices.Concat([]string{"hat"}, slices.Repeat([]string{"cup"}, 2*minAuditPageForSKU)) {
 		next := batchWithRecord(largeChange(int64(2+at)), SKUChange{SKU: sku})
 		batch.AuditRecords = append(batch.AuditRecords, next.AuditRecords...)
 		batch.SKUListParts = append(batch.SKUListParts, next.SKUListParts...)
 	}
-	err := errors.Join(old.WriteBatch(&Batch{AuditRecords: batch.AuditRecords}, nil), current.WriteBatch(batch, nil))
+	err := errors.Join(withoutLists.WriteBatch(&Batch{AuditRecords: batch.AuditRecords}, nil), complete.WriteBatch(batch, nil))
 	if err != nil {
 		t.Fatal(err)
 	}

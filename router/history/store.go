@@ -46,11 +46,10 @@ const (
 // sortedFillPercent fills the pages of a bucket whose keys arrive in order. By default, bbolt leaves them half empty.
 const sortedFillPercent = 1.0
 
-// stateBucket stores the progress of each shard (see progressKey and inheritedPeriodsKey), and the following numbers.
+// stateBucket stores the progress of each shard (see progressKey and inheritedPeriodsKey), and deletedBeforeKey.
 var (
 	stateBucket      = []byte("places")
 	deletedBeforeKey = []byte("deleted before") // The Unix time before which rows may have been deleted.
-	format8Key       = []byte("format 8")       // See enableFormat8.
 )
 
 // Store keeps a node's part of the sales history and the audit log in a bbolt file. It is safe for concurrent use.

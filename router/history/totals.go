@@ -10,28 +10,8 @@ import (
 // This file schedules the two kinds of totals: daily totals (daily_totals.go) and catalog totals (catalog_totals.go).
 // Both are derived from the rows, and a reader uses the rows wherever totals are missing.
 
-// enableFormat8 permanently allows totals and a size above legacyMaxBytes. Earlier releases would not update the totals,
-// and would delete rows to make room for them.
-func (s *Store) enableFormat8() error {
-	if s.usesFormat8() {
-		return nil
-	}
-	return s.update(func(tx *bbolt.Tx) error { return putStateNumber(tx, format8Key, 1) })
-}
-
-func (s *Store) usesFormat8() (enabled bool) {
-	_ = s.view(func(tx *bbolt.Tx) error { // After an error, the file is empty.
-		enabled = getStateNumber(tx, format8Key) != 0
-		return nil
-	})
-	return enabled
-}
-
 // buildSomeTotals adds missing totals in one short transaction. It reports whether it has added any.
 func (s *Store) buildSomeTotals(now time.Time) (added bool, err error) {
-	if !s.usesFormat8() {
-		return false, nil
-	}
 	var build func(*bbolt.Tx) error
 	err = s.view(func(tx *bbolt.Tx) error {
 		if start, ok := findHourWithoutCatalogTotals(tx, now); ok {

@@ -21,7 +21,7 @@ func sendCatalogCounts(t *testing.T, s *Store, skus int) {
 		r.CountResponse(fmt.Sprint("c-", i), CodeInsufficientStock, time.Unix(60, 0))
 	}
 	batch := r.takeBatch()
-	batch.AuditRecords = []AuditRecord{{ID: "x"}} // Earlier releases send both together.
+	batch.AuditRecords = []AuditRecord{{ID: "x"}}
 	if _, err := s.HandleRequest(t.Context(), encodeMessage(request{Write: batch})); err != nil {
 		t.Fatal(err)
 	}

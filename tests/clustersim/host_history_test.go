@@ -138,7 +138,6 @@ func historyCluster(members router.Members) history.Cluster {
 		incarnations[member.ID] = member.ShortIncarnation()
 	}
 	return history.Cluster{
-		Format:           c.Format,
 		ActiveShards:     c.ActiveShards(),
 		AnchorShards:     c.AnchorShards(),
 		ActiveShardHosts: c.Hosts[:c.ActiveShards()],
