@@ -28,8 +28,7 @@ type GroupRouter interface {
 
 // groupState is a limit group in one second. All viewers share it, and must not modify it.
 type groupState struct {
-	// isListed is false if the group is too large, or if a node of an earlier release could not list it. skus then has at
-	// most one SKU.
+	// isListed is false if the group is too large. skus then has at most one SKU.
 	isListed  bool
 	skus      []api.SKU // Sorted by name.
 	soldUnits int64

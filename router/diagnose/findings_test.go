@@ -118,8 +118,8 @@ func TestFindings(t *testing.T) {
 		}, []string{"warning network Sales continue, but the network links of nodes a, b and c have recently lost packets"}},
 		"one active shard allows longer round trips": {func(cluster *api.Cluster) { cluster.Shards[1].Idle, cluster.Nodes[2].RoundTripMS = true, 15 }, nil},
 		"a router is down":                           {func(cluster *api.Cluster) { cluster.Routers = []api.Router{{ID: "r1"}} }, []string{"warning routers Router r1 is down."}},
-		"a router was not upgraded": {func(cluster *api.Cluster) { cluster.Routers = []api.Router{{ID: "r1", Alive: true}} },
-			[]string{"warning versions Sales continue, and an upgrade is in progress: 1.0 runs on a, b, c; an older version runs on router r1."}},
+		"a router was not upgraded": {func(cluster *api.Cluster) { cluster.Routers = []api.Router{{ID: "r1", Alive: true, Version: "0.9"}} },
+			[]string{"warning versions Sales continue, and an upgrade is in progress: 0.9 runs on router r1; 1.0 runs on a, b, c."}},
 		"a node has lost its files": {func(cluster *api.Cluster) {
 			cluster.Nodes[2].LostFiles = "x was removed"
 			cluster.FailureTolerance = 0

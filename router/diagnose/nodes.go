@@ -1,7 +1,6 @@
 package diagnose
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -78,8 +77,8 @@ func upgradeFindings(cluster *api.Cluster) []finding {
 		}
 	}
 	for _, r := range cluster.Routers {
-		if version := cmp.Or(r.Version, "an older version"); r.Alive { // Older routers do not advertise their version.
-			nodesByVersion[version] = append(nodesByVersion[version], "router "+r.ID)
+		if r.Alive {
+			nodesByVersion[r.Version] = append(nodesByVersion[r.Version], "router "+r.ID)
 		}
 	}
 	var clauses []string

@@ -9,7 +9,7 @@ import (
 )
 
 // IsInactiveWithoutQuorum reports whether a shard is inactive, and cannot elect a leader. That can be permanent, because
-// earlier releases placed inactive shards apart from shard 0. Only a split needs such a shard.
+// a stored placement of an earlier release can have inactive shards apart from shard 0. Only a split needs such a shard.
 func IsInactiveWithoutQuorum(cluster *api.Cluster, s *api.Shard) bool {
 	return s.Idle && (TolerableVoterFailures(cluster, s) < 0 || s.Leader == nil && nodesBlockingElection([]*api.Shard{s}) != nil)
 }
