@@ -261,7 +261,7 @@ type ReceivingNode struct {
 	// Node is the ID of the node.
 	Node string `json:"node"`
 	// EstimatedMemoryUsed is the expected [Node.MemoryUsed] with the new replicas. It is nil if it is unknown, because a
-	// node is down or runs an older version.
+	// node is down.
 	EstimatedMemoryUsed *float64 `json:"estimated_memory_used,omitzero"`
 }
 

@@ -20,8 +20,8 @@ type Moment struct {
 	// Group lists the SKUs of a limit group, if the stream shows the group as one product. SKU, State, GoneAt, Flows and
 	// the stock in Seconds then describe the group's total, and Name is the first SKU of the group.
 	Group []SKU `json:"group,omitempty"`
-	// IsGroupUnlisted reports whether the stream would show a limit group, but cannot list its SKUs. The group is too
-	// large, or the cluster is being upgraded.
+	// IsGroupUnlisted reports whether the stream would show a limit group, but the group is too large to list its
+	// SKUs.
 	IsGroupUnlisted bool `json:"group_unlisted,omitzero"`
 	// SoldInTotal is the number of units of the selected SKU or group that were ever sold, including the shipped units.
 	// It excludes the units that were returned to the same SKU's stock.

@@ -37,8 +37,7 @@ type Problem struct {
 	// Retryable reports whether the error is temporary. If so, retry the same request with the same idempotency
 	// key.
 	Retryable bool `json:"retryable"`
-	// Kind reports what the error means for the order. Only [KindRejected] is a decision about the order. Older
-	// servers leave Kind empty.
+	// Kind reports what the error means for the order. Only [KindRejected] is a decision about the order.
 	Kind ProblemKind `json:"kind,omitempty"`
 
 	// Hint names the request options that can resolve the error.
@@ -72,7 +71,7 @@ type Problem struct {
 	// Reading describes how Stockade interpreted a stock file that it rejected.
 	Reading *ImportReading `json:"reading,omitempty"`
 	// RecoveryCursor is set for the code "events-compacted". A stream that starts at this cursor skips the gap, sends
-	// all events that are still retained, and then sends a snapshot. It is empty before format version 7.
+	// all events that are still retained, and then sends a snapshot.
 	RecoveryCursor string `json:"recovery_cursor,omitempty"`
 }
 

@@ -18,7 +18,7 @@ import (
 // outermostTypes are the structs that no other struct of this package contains.
 var outermostTypes = []any{
 	ActionsRequest{}, AdjustRequest{}, Admission{}, Audit{}, AvailabilityList{}, AvailabilityPage{}, AvailabilityRequest{},
-	BatchAnswer{}, BulkRequest{}, Buyer{}, CancelKeyRequest{}, CancelShipmentRequest{}, ChangeRequest{}, ClearedWaitlist{},
+	BatchAnswer{}, BulkRequest{}, BulkResult{}, Buyer{}, CancelKeyRequest{}, CancelShipmentRequest{}, ChangeRequest{}, ClearedWaitlist{},
 	ConfirmRequest{}, CountsAnswer{}, CountsRequest{}, EraseBuyerRequest{}, ErasedBuyer{}, Event{}, ExchangeRequest{},
 	Explanations{}, ExtendRequest{}, History{}, ImportResult{}, ImportSKU{}, ImportSummary{}, LateReturn{}, Moment{},
 	MoveRequest{}, NodeList{}, Notes{}, Pages{}, PurchaseTokenBatchRequest{}, PurchaseTokenBatchResponse{}, PutSKURequest{},

@@ -522,7 +522,7 @@ type Availability struct {
 	SoldOut bool `json:"sold_out"`
 	// MayReturn reports whether the SKU is sold out but open reservations could still release units.
 	MayReturn bool `json:"may_return"`
-	// Waiting is the number of entries on the SKU's waitlist. It can be zero for any waitlist before format version 10.
+	// Waiting is the number of entries on the SKU's waitlist.
 	Waiting int64 `json:"waiting,omitzero"`
 	// OpensAt is the time when the sale opens. If the SKU has a draw and the read names a buyer, it is that buyer's
 	// turn. It is set only while that time is in the future.

@@ -36,7 +36,7 @@ func (a deltaAction) plan(_ context.Context, t *skuTask) error {
 }
 
 // idempotencyKey returns the idempotency key of a plan. The first key is the one that legacy.go uses, so that a
-// change that was interrupted before an upgrade is not applied twice.
+// change of format 5 that was interrupted before it stored any undo data is not applied twice.
 func (a deltaAction) idempotencyKey(s *step) string {
 	if s.PlanVersion == 1 {
 		return "change " + a.jobID

@@ -56,7 +56,7 @@ func (m oppositeMovement) send(ctx context.Context, r *router.Router, sku string
 	}
 	result, err := r.UndoMovement(ctx, sku, m.key, &request, m.undoStartedAt)
 	if hasCode(err, allocator.CodeKeyReused) {
-		// Earlier releases undid a bulk change without AllowNegative. Only the same request replays such an undo.
+		// The stored key can belong to an undo by an earlier release, without AllowNegative. Only the same request replays it.
 		request.AllowNegative = false
 		result, err = r.UndoMovement(ctx, sku, m.key, &request, m.undoStartedAt)
 	}

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Only bulk changes of format 5 and older use this file (see bulk/legacy.go). They store their undo data as
-// audit records, in chunks that fit into one request. The audit log does not show these records.
+// Bulk changes that were made in format 5 or older have stored their undo data as audit records (see bulk/legacy.go),
+// in chunks that fit into one request. The audit log does not show these records.
 
 // undoIDPrefix starts the ID of every undo chunk. No request ID contains a space, so the IDs cannot collide.
 const undoIDPrefix = "undo "
@@ -33,24 +33,22 @@ func (r *Recorder) SaveUndoChunk(changeID string, chunk json.RawMessage) {
 	r.AddAuditRecord(AuditRecord{ID: id, At: time.Now().UnixMilli(), Op: "undo_piece", Detail: chunk})
 }
 
-// QueryUndoChunks returns all undo chunks of a bulk change, newest first. It also lists the nodes that did not
-// respond.
-func (r *Recorder) QueryUndoChunks(ctx context.Context, changeID string) (chunks []json.RawMessage, unreachable []string) {
+// QueryUndoChunks returns all undo chunks of a bulk change, newest first.
+func (r *Recorder) QueryUndoChunks(ctx context.Context, changeID string) (chunks []json.RawMessage) {
 	if r == nil {
-		return nil, nil
+		return nil
 	}
 	r.audit.awaitEarlierRecords(ctx) // Some chunks may still be on their way.
 	const page = 32                  // A page has at most 1 MiB.
 	query := AuditQuery{Before: AuditCursorAt(time.Now().Add(time.Hour).UnixMilli()), UndoChangeID: changeID, Limit: page}
 	for {
-		var records []AuditRecord
-		records, unreachable = r.QueryAuditLog(ctx, query)
+		records, _ := r.QueryAuditLog(ctx, query)
 		for i := range records {
 			chunks = append(chunks, records[i].Detail)
 			query.Before = records[i].Cursor()
 		}
 		if len(records) < page {
-			return chunks, unreachable
+			return chunks
 		}
 	}
 }

@@ -38,8 +38,7 @@ type requestRecord struct {
 	isReplay      bool // The change had already been made, so this request changed nothing.
 	hadNoEffect   bool // The request changed nothing, and needs no entry in the audit log.
 
-	needsStaffRole      bool // The request needs the staff role, although its route does not.
-	knowsPreviousConfig bool // The leader has returned the cluster configuration from before the change.
+	needsStaffRole bool // The request needs the staff role, although its route does not.
 }
 
 // beginAudit makes the response wait for the request's entry in the audit log. It returns an error if the process is
@@ -108,8 +107,8 @@ func (c *call) storeInAuditLog(status int) {
 	write.Wait(ctx)
 }
 
-// encodeDetail returns the detail as a JSON object, or nil. The detail also has the mark of a replay, because the nodes of
-// earlier releases drop any other field of a record that they do not know.
+// encodeDetail returns the detail as a JSON object, or nil. The detail also has the mark of a replay, because that is
+// where stored records have it.
 func (r *requestRecord) encodeDetail() json.RawMessage {
 	changer, changesSKUs := r.auditDetail.(skuChanger)
 	isReplay := r.isReplay || changesSKUs && changer.hasOnlyReplays()

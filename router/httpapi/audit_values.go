@@ -225,8 +225,7 @@ func (c *call) noteRelease(read *allocator.Reservation, result *allocator.Result
 // noteConfigChange records what the request has changed in the cluster configuration.
 func (c *call) noteConfigChange(change router.ConfigChange) {
 	c.record.isReplay = change.IsReplay
-	c.record.knowsPreviousConfig = change.Before != nil
-	if state := c.route.auditedConfig; state != nil && change.Before != nil {
+	if state := c.route.auditedConfig; state != nil {
 		c.noteValues(state(c, change.Before), state(c, change.After))
 	}
 }

@@ -68,7 +68,7 @@ func TestTimeWithoutFractionIsEndOfSecond(t *testing.T) {
 }
 
 // TestCountFingerprintHasWrittenTime checks that a time without a fraction has the fingerprint of the start of its
-// second, as in earlier releases.
+// second, which stored keys have.
 func TestCountFingerprintHasWrittenTime(t *testing.T) {
 	h, second := newCountHarness(t)
 	h.createSKU("tea", 7)

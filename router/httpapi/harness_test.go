@@ -125,7 +125,7 @@ func serveOnLoop(h eventloop.Handler, w http.ResponseWriter, r *http.Request) bo
 
 // testIDCodec formats and parses the reservation IDs of the harness's cluster, whose hash secret is empty. An ID
 // that is formatted or parsed without it does not match any reservation.
-var testIDCodec = router.New(router.Config{Members: newFakeMembers(format.Newest)}).IDSalt()
+var testIDCodec = router.New(router.Config{Members: newFakeMembers()}).IDSalt()
 
 // fakeNow is the log time of the harness's cluster.
 const fakeNow = allocator.Millis(1_790_000_000_123)
@@ -138,10 +138,12 @@ func newHarness(t testing.TB) *harness {
 	return newHarnessInFormat(t, format.Newest)
 }
 
+// newHarnessInFormat returns a harness whose ledgers keep the rules of a format until upgrade is called, so that a test
+// can create the data of that format. The cluster always uses the newest format.
 func newHarnessInFormat(t testing.TB, version format.Version) *harness {
 	t.Helper()
 	h := &harness{
-		t: t, shards: fakeshards.New(t, shardCount, version), members: newFakeMembers(version),
+		t: t, shards: fakeshards.New(t, shardCount, version), members: newFakeMembers(),
 		reg: prometheus.NewRegistry(), log: new(bytes.Buffer),
 		health: &fakeHealth{started: true, ready: api.Readiness{Ready: true, Shards: []api.ShardReadiness{{Shard: 0, Ready: true}}}},
 	}
@@ -173,9 +175,8 @@ func (h *harness) newRouter(dispatcher *shardrpc.Dispatcher, registry *prometheu
 	})
 }
 
-// upgrade switches the cluster from an older format to the newest one.
+// upgrade raises the rules of the ledgers, as their leaders do when a cluster starts with older data.
 func (h *harness) upgrade() {
-	h.members.cluster.Format = format.Newest
 	h.shards.Upgrade()
 }
 
@@ -230,13 +231,12 @@ type fakeMembers struct {
 	mu      sync.Mutex
 	cluster *clusterconfig.Cluster
 	// staleCluster is what this process knows until its next change, if it is set.
-	staleCluster  *clusterconfig.Cluster
-	omitsPrevious bool // The leader runs a release that does not return the configuration from before a change.
+	staleCluster *clusterconfig.Cluster
 }
 
-func newFakeMembers(version format.Version) *fakeMembers {
+func newFakeMembers() *fakeMembers {
 	m := &fakeMembers{cluster: &clusterconfig.Cluster{
-		ID: "c-1", Format: version, Shards: shardCount, RetentionMS: (15 * time.Minute).Milliseconds(),
+		ID: "c-1", Format: format.Newest, Shards: shardCount, RetentionMS: (15 * time.Minute).Milliseconds(),
 	}}
 	for range shardCount {
 		m.cluster.Hosts = append(m.cluster.Hosts, []string{"n1", "n2", "n3"})
@@ -261,9 +261,6 @@ func (m *fakeMembers) Change(_ context.Context, change clusterconfig.Change) (cl
 	next, err := current.ApplyChange(change)
 	if err == nil {
 		m.cluster = next
-	}
-	if m.omitsPrevious {
-		current = nil
 	}
 	return clusterconfig.Transition{Before: current, After: next}, err
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
 
@@ -39,14 +38,12 @@ func TestImportOfDraw(t *testing.T) {
 // TestImportRejectsUnusableDraw checks that a preview names the column, for a new SKU and for an existing one.
 func TestImportRejectsUnusableDraw(t *testing.T) {
 	for _, test := range []struct {
-		version     format.Version
 		cells, want string
 	}{
-		{format.Newest, ",600", "start"},
-		{format.Newest, "2099-01-05T20:00:00Z,10 min", "10 min"},
-		{format.Version9, "2099-01-05T20:00:00Z,600", "finalize the upgrade"},
+		{",600", "start"},
+		{"2099-01-05T20:00:00Z,10 min", "10 min"},
 	} {
-		h := newHarnessInFormat(t, test.version)
+		h := newHarness(t)
 		h.createSKU("old", 5)
 		file := "sku,qty,Sale starts at,Draw length (seconds)\nold,5," + test.cells + "\nnew,5," + test.cells + "\n"
 		s := h.importFile("dry_run=1&existing=policy", file)

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
 
@@ -69,20 +68,16 @@ func TestNightlyCountBelowPlaceName(t *testing.T) {
 	}
 }
 
-// TestNightlyImportWithTrackingColumn repeats an import across the upgrade to format 6. No row may be rejected.
+// TestNightlyImportWithTrackingColumn repeats an import that marks a tracked SKU as untracked. No row may be rejected.
 func TestNightlyImportWithTrackingColumn(t *testing.T) {
 	const query = "existing=policy,count&booked=now"
-	const before = "sku,On hand,Runs low at,Never out of stock\nlamp,4,1,no\nebook,10,2,yes\n"
-	const after = before + "voucher,0,2,yes\n"
-	h := newHarnessInFormat(t, format.Version5)
-	if s := h.importFile(query, before); s.Units != 14 || warningCodes(s) != "still-tracked:Never out of stock" {
-		t.Errorf("in format 5, the import returned %+v, want 14 units and a warning", s)
-	}
-	h.upgrade()
-	s := h.importFile(query, strings.Replace(after, "ebook,10", "ebook,0", 1))
+	const file = "sku,On hand,Runs low at,Never out of stock\nlamp,4,1,no\nebook,10,2,yes\nvoucher,0,2,yes\n"
+	h := newHarness(t)
+	h.importFile(query, "sku,On hand,Runs low at\nlamp,4,1\nebook,10,2\n")
+	s := h.importFile(query, strings.Replace(file, "ebook,10", "ebook,0", 1))
 	const want = "still-tracked:Never out of stock untracked:Never out of stock"
 	if importCounts(&s) != [5]int{1, 1, 1, 0, 0} || warningCodes(s) != want || h.stockLevels("ebook").OnHand != 0 {
-		t.Errorf("in format 6, the import returned %+v, want a count of ebook, a new SKU, and the warnings %s", s, want)
+		t.Errorf("the import returned %+v, want a count of ebook, a new SKU, and the warnings %s", s, want)
 	}
 	var voucher api.SKU
 	h.do("GET", "/v1/skus/voucher", "").decode(&voucher)
@@ -90,7 +85,7 @@ func TestNightlyImportWithTrackingColumn(t *testing.T) {
 		t.Errorf("the new SKU is %+v, want it untracked", voucher)
 	}
 	for _, query := range []string{query, "delivery=7"} {
-		if s := h.importFile(query, after); s.Refused != 0 {
+		if s := h.importFile(query, file); s.Refused != 0 {
 			t.Errorf("the next import with %s rejected rows: %+v", query, s.Reasons)
 		}
 	}

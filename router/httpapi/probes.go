@@ -12,8 +12,7 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// headerExcludeFallback makes GET /readyz fail on a fallback node, if its value is 1. It is a header because older
-// releases ignore an unknown header but reject an unknown parameter, and one health check must work for all nodes.
+// headerExcludeFallback makes GET /readyz fail on a fallback node, if its value is 1.
 const headerExcludeFallback = "X-Exclude-Fallback"
 
 const fallbackNodeDetail = "This node is ready, but it is a fallback node because it leads an active shard " +
@@ -124,7 +123,7 @@ func (c *call) checkMaintenance() clusterReport {
 	if err != nil {
 		return clusterReport{obstacles: []string{"The status of the cluster is unavailable: " + err.Error() + "."}}
 	}
-	report := clusterReport{obstacles: check.Obstacles, warnings: slices.Concat(check.Warnings, latencyWarnings(&check.Status))}
+	report := clusterReport{obstacles: check.Obstacles, warnings: latencyWarnings(&check.Status)}
 	if len(check.Obstacles) == 0 && check.Status.FailureTolerance == 0 {
 		report.warnings = append(report.warnings, "The shards have fewer than three replicas, so sales stop while a node is down.")
 	}

@@ -56,9 +56,8 @@ func TestListOrdersOfSKU(t *testing.T) {
 		h.shards.AdvanceTime(20 * 60 * 1000)
 		h.shards.TickAll()
 
-		const firstPage = "/v1/reservations?sku=hat&limit=3"
-		h.do("GET", firstPage, "").wantStatus(http.StatusServiceUnavailable) // An older leader would omit the orders.
 		h.upgrade()
+		const firstPage = "/v1/reservations?sku=hat&limit=3"
 		var got []string
 		for path := firstPage; ; {
 			var page api.ReservationPage

@@ -4,8 +4,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-
-	"stockade/router/httpapi/problems"
 )
 
 // newHarnessWithOrders returns a harness in which 5 of 10 mugs are sold and 2 are reserved. Of 3 kites, which allow
@@ -67,10 +65,5 @@ func TestShortfallFilter(t *testing.T) {
 		if got := h.listSKUNames("filter=" + filter); got != want {
 			t.Errorf("the filter %s lists %q, want %q", filter, got, want)
 		}
-	}
-	h.shards.OmitsNewerFields = true
-	problem := h.do("GET", "/v1/skus?filter=shortfall", "").wantProblem(http.StatusServiceUnavailable, problems.NotReady)
-	if !strings.HasPrefix(problem.Detail, "It is unknown which SKUs have a shortfall") {
-		t.Errorf("with older nodes, the detail is %q, want it to say that the shortfalls are unknown", problem.Detail)
 	}
 }

@@ -15,7 +15,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 )
@@ -408,13 +407,4 @@ func TestUnusualSKUNames(t *testing.T) {
 	}
 	h.do("GET", "/v1/skus/Mu\u0308tze-M", "").wantStatus(http.StatusOK)
 	h.do("GET", "/v1/skus?prefix=TEE%20", "").wantStatus(http.StatusOK)
-
-	h.members.cluster.Format = format.OldestReleased // A node of the first release could not load such names.
-	for _, path := range []string{"/v1/skus/SET%232", "/v1/skus/" + api.SKUSegment("SET#2")} {
-		h.do("GET", path, "").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
-	}
-	h.do("POST", "/v1/reservations", `{"sku":"SET#2","quantity":1}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
-	if s := h.importFile("", "sku,on_hand\nA 1,5\nB,5\n"); s.Created != 1 || s.Refused != 1 {
-		t.Errorf("the import returned %+v, want 1 created and 1 rejected", s)
-	}
 }

@@ -52,7 +52,7 @@ func isDescribedAsSwitch(r route, name string) bool {
 	return false
 }
 
-// TestSwitchForms checks the forms that released clients send. PHP sends an empty value for false.
+// TestSwitchForms checks the forms that the client libraries send. PHP sends an empty value for false.
 func TestSwitchForms(t *testing.T) {
 	h := newHarnessWithShirts(t)
 	const pause = `{"skus":["T-1-XL"],"paused":true}`

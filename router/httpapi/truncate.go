@@ -10,12 +10,12 @@ import (
 // This file shortens large reservations in events and in the responses to batches.
 
 const (
-	// maxTruncatedLines is the number of lines that a truncated reservation keeps. Every released client can read a
-	// reservation of that size, even with the longest SKU names.
+	// maxTruncatedLines is the number of lines that a truncated reservation keeps. A reservation of that size fits into
+	// maxUntruncatedEventBytes, even with the longest SKU names.
 	maxTruncatedLines = allocator.MaxLinesFormat5
 
 	// maxUntruncatedEventBytes is the size above which an event is truncated, unless the client has asked for full
-	// events. With the longest cursor, the event then stays within 60 KiB. Released clients stall at 64 KiB.
+	// events. With the longest cursor, the event then stays within 60 KiB. Many line readers stop at 64 KiB.
 	maxUntruncatedEventBytes = 50 << 10
 
 	// maxUntruncatedBatchBytes is the total size of a batch's large results after which further ones are truncated. A

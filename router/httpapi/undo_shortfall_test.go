@@ -1,14 +1,34 @@
 package httpapi
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
 	"net/http"
 	"slices"
 	"testing"
 
 	"stockade/allocator"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
+
+// storeInterruptedFormat5Change stores a bulk request under jobKey in the audit log, as format 5 did, but without any
+// changed SKU. A retry of the request then continues that change, and stores its undo data in the same way.
+func (h *harness) storeInterruptedFormat5Change(body string) {
+	h.t.Helper()
+	var request api.BulkRequest
+	var chunk map[string]any
+	if err := errors.Join(json.Unmarshal([]byte(body), &request), json.Unmarshal([]byte(body), &chunk)); err != nil {
+		h.t.Fatal(err)
+	}
+	canonical, _ := json.Marshal(request)
+	sum := sha256.Sum256(canonical)
+	chunk["sum"] = hex.EncodeToString(sum[:8])
+	chunk["skus"] = []string{}
+	encoded, _ := json.Marshal(chunk)
+	h.admin.(*portHandler).History.SaveUndoChunk(keyedJob.ID, encoded)
+}
 
 // TestUndoLeavesShortfall adds 20 units to two SKUs in each way that can be undone. The units fill a pre-order of one
 // SKU, and a buyer reserves some of the other.
@@ -20,8 +40,7 @@ func TestUndoLeavesShortfall(t *testing.T) {
 		"count":       func(h *harness) api.BulkResult { return h.importForUndo(asCount, "sku,on_hand\nkite,20\nmug,30\n") },
 		"bulk change from format 5": func(h *harness) api.BulkResult {
 			h.enableAuditLog()
-			h.members.cluster.Format = format.Version5
-			defer h.upgrade()
+			h.storeInterruptedFormat5Change(delta)
 			return h.postBulk("", delta, jobKey)
 		},
 	} {
@@ -59,9 +78,9 @@ func TestUndoReportsNoShortfallThatItsPolicyCovers(t *testing.T) {
 	}
 }
 
-// TestUndoRecognizesUndoOfEarlierRelease continues an undo that removed the units without allowing a shortfall, and that
+// TestUndoRecognizesStoredUndoWithoutShortfall continues an undo that removed the units without allowing a shortfall, and that
 // was interrupted before it stored the outcome.
-func TestUndoRecognizesUndoOfEarlierRelease(t *testing.T) {
+func TestUndoRecognizesStoredUndoWithoutShortfall(t *testing.T) {
 	h := newHarness(t)
 	h.postBulk("", `{"skus":["mug"],"delta":3}`, jobKey)
 	now := api.Time(h.shards.LogTime)
@@ -98,5 +117,14 @@ func TestUndoRevertsDeliveryOfKeptSKU(t *testing.T) {
 	h.previewAndUndo(done, 0, 0, 1)
 	if got := h.stockLevels("new"); got.OnHand != 6 || got.Short != 0 {
 		t.Errorf("the SKU has %+v, want the 6 units of the corrected delivery", got)
+	}
+}
+
+func TestKeyOfFormat5ChangeRejectsOtherActions(t *testing.T) {
+	h := newHarness(t)
+	h.enableAuditLog()
+	h.storeInterruptedFormat5Change(`{"skus":["mug"],"paused":true}`)
+	for _, action := range []string{`"delete":true`, `"sold_before":"2000-01-01T00:00:00Z"`, `"delta":1`} {
+		h.do("POST", "/v1/bulk", `{"skus":["mug"],`+action+`}`, jobKey).wantProblem(http.StatusUnprocessableEntity, allocator.CodeKeyReused.String())
 	}
 }

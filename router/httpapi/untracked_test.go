@@ -7,12 +7,11 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 )
 
-// newHarnessWithPostage returns an upgraded harness that also has the untracked SKU postage.
+// newHarnessWithPostage returns a harness that also has the untracked SKU postage.
 func newHarnessWithPostage(t *testing.T) *harness {
 	h := newHarness(t)
 	h.do("PUT", "/v1/skus/postage", `{"tracked":false}`).wantStatus(http.StatusCreated)
@@ -100,15 +99,10 @@ func TestUntrackedSKUHasNoStock(t *testing.T) {
 	}
 }
 
-// TestImportOfUntrackedAndNegativeStock imports both kinds of SKU before and after the upgrade, and then imports
-// their export.
+// TestImportOfUntrackedAndNegativeStock imports both kinds of SKU, and then imports their export.
 func TestImportOfUntrackedAndNegativeStock(t *testing.T) {
 	const file = "sku,on_hand,tracked\npostage,0,false\noversold,-3,true\nplain,5,true\n"
-	h := newHarnessInFormat(t, format.Version5)
-	if got := h.importFile("dry_run=1", file); got.Created != 1 || got.Refused != 2 {
-		t.Errorf("an import in format 5 returned %+v, want one created and two rejected rows", got)
-	}
-	h.upgrade()
+	h := newHarness(t)
 	if got := h.importFile("", file); got.Created != 3 || got.Units != 5 {
 		t.Errorf("the import returned %+v, want three SKUs with 5 units", got)
 	}

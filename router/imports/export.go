@@ -72,8 +72,8 @@ func ExportRow(s *api.SKU, exportedAt api.Time, zone *time.Location) []string {
 	return row
 }
 
-// ExportValues returns a SKU's value for each of ExportColumns, as a string or an int64. The value of exported_at is
-// empty if exportedAt is zero. Times are strings, because a spreadsheet's dates have no time zone.
+// ExportValues returns a SKU's value for each of ExportColumns, as a string or an int64. Times are strings, because
+// a spreadsheet's dates have no time zone.
 func ExportValues(s *api.SKU, exportedAt api.Time, zone *time.Location) []any {
 	timestamp := func(at api.Time) string {
 		if at == 0 {

@@ -119,7 +119,6 @@ func (im *Import) readUnitsToShip(ctx context.Context) (map[int]int64, error) {
 	var skus []allocator.SKU
 	var cutoffs []allocator.Millis
 	for i := range im.steps {
-		// Leaders of earlier releases cannot preview a shipment, so do not ask them if the answer is certain.
 		if s := &im.steps[i]; s.err == nil && s.shipment != nil && s.shipment.SoldBefore != cutoffOfNoOrders {
 			rows = append(rows, i)
 			skus = append(skus, s.current.sku)

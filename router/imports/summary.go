@@ -30,7 +30,7 @@ func (im *Import) PlanHash() string {
 		if r.Shipment != nil {
 			fmt.Fprintln(digest, r.Shipment.Shipped)
 		}
-		// These lines are conditional, so that nodes of earlier releases compute the same hash for the imports that they know.
+		// Add any further value only when it is set, so that the hash of a preview stays valid during a rolling restart.
 		if r.RecountShipment != nil && r.RecountShipment.Shipped > 0 {
 			fmt.Fprintln(digest, r.RecountShipment.Shipped)
 		}

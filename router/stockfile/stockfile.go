@@ -53,8 +53,7 @@ type File struct {
 	// QuantityWarnings contains the warnings that apply to every row whose quantity is used.
 	QuantityWarnings []*api.ImportWarning
 
-	untrackedWarning *api.ImportWarning // The warning of the rows that are Untracked, if there are any.
-	memory           *memoryMeter
+	memory *memoryMeter
 }
 
 // Error explains why a whole file cannot be read. Its text continues a sentence that starts with "the file".

@@ -49,7 +49,6 @@ func TestKindDependsOnTheCause(t *testing.T) {
 		"another cluster's ID": {router.MalformedReservationID("r-1"), api.KindInvalid},
 		"paused alternative":   {&router.Rejection{Code: allocator.CodeInsufficientStock, MaySucceedAfterResume: true}, api.KindTemporary},
 		"recorded return":      {&router.Rejection{Code: allocator.CodeQuantityLimitExceeded, NotRestocked: []string{"used"}}, api.KindInvalid},
-		"return of a retry":    {&router.Rejection{Code: allocator.CodeSKUUntracked, ReturnMayBeRecorded: true}, api.KindInvalid},
 	} {
 		for _, itemPointer := range []string{"", "/actions/0"} {
 			if p := Describe(tc.err, Origin{BatchItemPointer: itemPointer}); p.Kind != tc.want {

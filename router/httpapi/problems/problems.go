@@ -294,9 +294,9 @@ var nonRejectionDefinitions = []definition{
 	{Explanation: api.Explanation{
 		Code: NotReady, Status: http.StatusServiceUnavailable,
 		Title: "Node not ready",
-		What:  "This code has four causes. Usually, the node is not ready to serve requests. If you requested /readyz with strict=1 or cluster=1, at least one node, shard or replica is unhealthy. If you requested /readyz with the X-Exclude-Fallback header, the node may be a healthy fallback node. If you used a feature of a new version, the upgrade has not been finalized with stockade cluster upgrade.",
-		Retry: "Yes, after a short wait. If the operation requires a finalized upgrade, finalize it first.",
-		Do:    "Wait, and send requests to other nodes in the meantime. If the error persists, check /readyz?verbose=1, which shows what is missing and since when. If the check of the cluster fails, do not stop another node, and run stockade doctor. To finalize an upgrade, run stockade cluster upgrade.",
+		What:  "This code has three causes. Usually, the node is not ready to serve requests. If you requested /readyz with strict=1 or cluster=1, at least one node, shard or replica is unhealthy. If you requested /readyz with the X-Exclude-Fallback header, the node may be a healthy fallback node.",
+		Retry: "Yes, after a short wait.",
+		Do:    "Wait, and send requests to other nodes in the meantime. If the error persists, check /readyz?verbose=1, which shows what is missing and since when. If the check of the cluster fails, do not stop another node, and run stockade doctor.",
 	}},
 	{Explanation: api.Explanation{
 		Code: NotLive, Status: http.StatusServiceUnavailable,

@@ -29,7 +29,6 @@ const (
 	skuChangedDetail          = "SKU {sku} has changed since you read it. Reload the SKU, and repeat your change on the new version."
 	skuExistsDetail           = "SKU {sku} already exists and was not changed. Choose another name, or edit the policy of the existing SKU."
 	trackingFixedAdvice       = "Omit tracked to keep the current value. To change the value, delete the SKU and create it again."
-	earlierReturnAdvice       = "If this request is a retry, an earlier attempt may have recorded the return. Read the reservation before you return the units again."
 	rejectedRestockAdvice     = "Fix the cause, and retry with the same key and happened_at. Do not use a new key, and do not restock the units yourself."
 	awaitTurnAdvice           = "Retry at that time, unless the buyer's availability says that the sale has ended. Calling earlier or more often does not change the turn. A request without buyer_id gets the last turn."
 	awaitTurnWithNewKeyAdvice = "The reservation is unchanged. Retry at that time with a new Idempotency-Key, unless the buyer's availability says that the sale has ended."
@@ -224,7 +223,7 @@ var rejectionDefinitions = []definition{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation size limit reached",
-			What:   "A reservation can have at most 2,000 SKUs, including SKUs that earlier exchanges removed, and at most 1,000,000,000 units of each. The current and the returned units of one SKU must not exceed 4,294,967,295 together. Before the cluster is upgraded to format version 6, the limit is 32 SKUs.",
+			What:   "A reservation can have at most 2,000 SKUs, including SKUs that earlier exchanges removed, and at most 1,000,000,000 units of each. The current and the returned units of one SKU must not exceed 4,294,967,295 together.",
 			Do:     "Create a new reservation for the additional units, and use /return for the units that the buyer no longer wants.",
 		},
 	},
