@@ -8,7 +8,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// These operations are the building blocks of bulk jobs (see package bulk). They require format 6.
+// These operations are the building blocks of bulk jobs (see package bulk).
 
 // BulkJob returns the entries of a bulk job, starting at the given index.
 func (r *skuOps) BulkJob(ctx context.Context, id string, from int) (allocator.BulkJobPage, error) {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 	"stockade/tests/harness/fakeshards"
@@ -62,12 +61,7 @@ func TestAnyOf(t *testing.T) {
 // TestAnyOfTakesStockFirst checks that units in stock are preferred to backorders, whatever the order of the
 // locations.
 func TestAnyOfTakesStockFirst(t *testing.T) {
-	t.Run("format 5", func(t *testing.T) { testAnyOfTakesStockFirst(t, format.Version5) })
-	t.Run("newest format", func(t *testing.T) { testAnyOfTakesStockFirst(t, format.Newest) })
-}
-
-func testAnyOfTakesStockFirst(t *testing.T, version format.Version) {
-	c := newFakeClusterInFormat(t, 1, version)
+	c := newFakeCluster(t, 1)
 	r := c.router(t)
 	mustCreateSKU(t, r, "empty", 0)
 	mustCreateSKU(t, r, "ahead", 0, func(p *api.PatchSKURequest) { p.BackorderLimit = 1 })
@@ -174,10 +168,6 @@ func TestAnyOfValidation(t *testing.T) {
 	}
 	if _, err := r.Confirm(t.Context(), allocator.ReservationID{Seq: 1}, anyOf(1, "a", "b")); !isInvalid(err) {
 		t.Errorf("a confirm with any_of returned %v, want an *Invalid", err)
-	}
-	beforeUpgrade := newFakeClusterInFormat(t, 1, format.OldestReleased).router(t)
-	if _, err := beforeUpgrade.Reserve(t.Context(), cartRequest("k", anyOf(1, "a", "b"))); fmt.Sprint(err) != "not applied: shard 0: not-ready" {
-		t.Errorf("any_of before format 4 returned %v, want a not-ready error", err)
 	}
 }
 

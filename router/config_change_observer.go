@@ -24,6 +24,6 @@ func WithConfigChangeObserver(ctx context.Context, observe func(ConfigChange)) c
 // reportConfigChange passes a change to the observer of ctx, if there is one.
 func reportConfigChange(ctx context.Context, change clusterconfig.Change, transition clusterconfig.Transition) {
 	if observe, ok := ctx.Value(configChangeObserverKey{}).(func(ConfigChange)); ok {
-		observe(ConfigChange{Transition: transition, IsReplay: transition.Before != nil && transition.Before.HasApplied(change)})
+		observe(ConfigChange{Transition: transition, IsReplay: transition.Before.HasApplied(change)})
 	}
 }

@@ -48,7 +48,7 @@ type eventFeed struct {
 type EventStreamRequest struct {
 	After            string // The cursor at which the stream starts. If it is empty, the stream starts now.
 	UsesReservedSlot bool   // The stream may use a slot that is reserved for exporters.
-	IncludesReceipts bool   // From format 8 on, each snapshot is followed by the orders that have only a receipt.
+	IncludesReceipts bool   // Each snapshot is followed by the orders that have only a receipt.
 }
 
 // EventBatch contains the next events of a stream, and the state of the stream after them.
@@ -171,7 +171,7 @@ func (r *eventReader) resolveStartPositions() error {
 			case err == nil:
 				r.cursor.shards[shard].position = next
 			case shard >= r.activeShardCount():
-				r.cursor.shards[shard] = r.startOfInactiveShard()
+				r.cursor.shards[shard] = startOfInactiveShard()
 			case !sleep.For(ctx, eventPollInterval):
 				return asUnavailable(err)
 			}

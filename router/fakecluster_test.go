@@ -20,16 +20,11 @@ import (
 // fakeCluster is a fakeshards.Cluster for which tests can create routers.
 type fakeCluster struct {
 	*fakeshards.Cluster
-	format format.Version
 }
 
 // newFakeCluster returns a cluster that uses the newest format.
 func newFakeCluster(t *testing.T, shards int) *fakeCluster {
-	return newFakeClusterInFormat(t, shards, format.Newest)
-}
-
-func newFakeClusterInFormat(t *testing.T, shards int, version format.Version) *fakeCluster {
-	return &fakeCluster{fakeshards.New(t, shards, version), version}
+	return &fakeCluster{fakeshards.New(t, shards, format.Newest)}
 }
 
 var testSecret = [16]byte{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}
@@ -41,7 +36,7 @@ func (c *fakeCluster) router(t *testing.T, change ...func(*Router)) *Router {
 
 func (c *fakeCluster) routerWithSecret(t *testing.T, secret [16]byte, change ...func(*Router)) *Router {
 	members := &fakeMembers{cluster: clusterconfig.Cluster{
-		ID: "c1", Format: c.format, Shards: len(c.Ledgers),
+		ID: "c1", Format: format.Newest, Shards: len(c.Ledgers),
 		HashSecret: hex.EncodeToString(secret[:]), RetentionMS: (15 * time.Minute).Milliseconds(),
 	}}
 	r := New(Config{

@@ -13,8 +13,7 @@ import (
 const MaxListedGroupMembers = shardrpc.MaxSKUsPerListOrLookup - 1
 
 // LimitGroupMembers returns up to limit SKUs of a limit group, sorted by name. Its cost depends on the size of the
-// group, and not on that of the catalog. isComplete is false if the group has more SKUs, or if a node of an earlier
-// release could not look them up.
+// group, and not on that of the catalog. isComplete is false if the group has more SKUs.
 func (r *stockOps) LimitGroupMembers(
 	ctx context.Context, name string, limit int,
 ) (members []allocator.SKUSummary, isComplete bool, err error) {
@@ -36,14 +35,9 @@ func (r *stockOps) LimitGroupMembers(
 	if err != nil {
 		return nil, false, asUnavailable(err)
 	}
-	isComplete = true
 	for _, response := range responses {
-		// A node of an earlier release ignores the group, and returns the first page of all its SKUs. That page contains
-		// all its members unless it is full.
-		isComplete = isComplete && len(response.SKUs) <= limit
-		isForeign := func(row allocator.SKUSummary) bool { return row.Policy.LimitGroup != group }
-		members = append(members, slices.DeleteFunc(response.SKUs, isForeign)...)
+		members = append(members, response.SKUs...)
 	}
 	slices.SortFunc(members, func(a, b allocator.SKUSummary) int { return cmp.Compare(a.SKU, b.SKU) })
-	return members[:min(len(members), limit)], isComplete && len(members) <= limit, nil
+	return members[:min(len(members), limit)], len(members) <= limit, nil
 }

@@ -27,18 +27,14 @@ func TestLimitGroupMembers(t *testing.T) {
 	for name, test := range map[string]struct {
 		group        string
 		limit        int
-		isOldRelease bool
 		wantComplete bool
 		want         []allocator.SKU // The members of a complete result.
 	}{
-		"group at the limit":              {group: "trail", limit: 10, wantComplete: true, want: sizes},
-		"group above the limit":           {group: "trail", limit: 9},
-		"unknown group":                   {group: "road", limit: 10, wantComplete: true},
-		"empty name":                      {group: "", limit: 100, isOldRelease: true, wantComplete: true},
-		"old nodes with few SKUs":         {group: "trail", limit: 100, isOldRelease: true, wantComplete: true, want: sizes},
-		"old nodes with more than a page": {group: "trail", limit: 10, isOldRelease: true},
+		"group at the limit":    {group: "trail", limit: 10, wantComplete: true, want: sizes},
+		"group above the limit": {group: "trail", limit: 9},
+		"unknown group":         {group: "road", limit: 10, wantComplete: true},
+		"empty name":            {group: "", limit: 100, wantComplete: true},
 	} {
-		c.IgnoresLimitGroupInLists = test.isOldRelease
 		members, isComplete, err := r.LimitGroupMembers(t.Context(), test.group, test.limit)
 		got := SKUNames(members)
 		if err != nil || isComplete != test.wantComplete || isComplete && !slices.Equal(got, test.want) {

@@ -21,8 +21,6 @@ import (
 type MaintenanceCheck struct {
 	// Obstacles has one sentence for each reason to wait. It is empty if any one node may stop.
 	Obstacles []string
-	// Warnings describes the risks that waiting does not remove.
-	Warnings []string
 	// Status is the status on which the decision is based.
 	Status api.Cluster
 }
@@ -37,26 +35,7 @@ func (r *clusterOps) CheckMaintenance(ctx context.Context) (MaintenanceCheck, er
 	statuses := r.fetchStatuses(ctx)
 	status := r.mergeStatuses(statuses)
 	config := r.members.Cluster()
-	return MaintenanceCheck{
-		Obstacles: maintenanceObstacles(config, statuses, &status),
-		Warnings:  maintenanceWarnings(statuses),
-		Status:    status,
-	}, nil
-}
-
-// maintenanceWarnings names the nodes whose history another node cannot copy before they are upgraded. They are not
-// obstacles, because the upgrade itself must pass the check.
-func maintenanceWarnings(statuses []shardrpc.MemberStatus) (warnings []string) {
-	for _, peer := range statuses {
-		isWaiting := func(m shardrpc.MemberStatus) bool {
-			return m.Err == nil && slices.Contains(m.Status.UncopiedPeers, peer.Node)
-		}
-		if peer.Err == nil && !peer.Status.ServesHistoryCopies && slices.ContainsFunc(statuses, isWaiting) {
-			warnings = append(warnings, fmt.Sprintf("Node %s runs an older release, so other nodes cannot copy its sales history "+
-				"and audit log. Upgrade node %[1]s before you replace or remove it.", peer.Node))
-		}
-	}
-	return warnings
+	return MaintenanceCheck{Obstacles: maintenanceObstacles(config, statuses, &status), Status: status}, nil
 }
 
 // maintenanceObstacles returns the reasons to wait. It stops at the first kind of reason, because a node that is down
@@ -144,7 +123,7 @@ func memberObstacle(config *clusterconfig.Cluster, m clusterconfig.Member, statu
 		return "is copying the sales history and the audit log"
 	}
 	for _, id := range node.UncopiedPeers {
-		if peer := respondingNode(statuses, id); peer != nil && peer.ServesHistoryCopies {
+		if respondingNode(statuses, id) != nil {
 			return fmt.Sprintf("has not copied the history from node %s", id)
 		}
 	}

@@ -141,14 +141,10 @@ func TestMaintenanceObstacles(t *testing.T) {
 		},
 		"another node should lead": {func(c *settledCluster) { c.config.Hosts[0] = []string{"b", "a", "c"} }, ""},
 		"the copy of the history fails": {
-			func(c *settledCluster) {
-				c.node("d").UncopiedPeers = []shardrpc.NodeID{"b"}
-				c.node("b").ServesHistoryCopies = true
-			},
+			func(c *settledCluster) { c.node("d").UncopiedPeers = []shardrpc.NodeID{"b"} },
 			"Node d has not copied the history from node b.",
 		},
-		"an older release has uncopied history": {func(c *settledCluster) { c.node("d").UncopiedPeers = []shardrpc.NodeID{"b"} }, ""},
-		"a removed node had uncopied history":   {func(c *settledCluster) { c.node("d").UncopiedPeers = []shardrpc.NodeID{"e"} }, ""},
+		"a removed node had uncopied history": {func(c *settledCluster) { c.node("d").UncopiedPeers = []shardrpc.NodeID{"e"} }, ""},
 		"an inactive shard is lost": {
 			func(c *settledCluster) {
 				c.setVoters(1, "a", "b.old", "c.old")
@@ -162,15 +158,5 @@ func TestMaintenanceObstacles(t *testing.T) {
 		if got := c.obstacles(); (got == "") != (row.want == "") || !strings.Contains(got, row.want) {
 			t.Errorf("%s: the obstacles are %q, want %q", name, got, row.want)
 		}
-	}
-}
-
-func TestMaintenanceWarnsOfHistoryOnOlderRelease(t *testing.T) {
-	c := newSettledCluster()
-	c.node("a").ServesHistoryCopies = true
-	c.node("d").UncopiedPeers = []shardrpc.NodeID{"a", "b", "removed"}
-	got := maintenanceWarnings(c.statuses)
-	if want := "Upgrade node b before you replace or remove it."; len(got) != 1 || !strings.HasSuffix(got[0], want) {
-		t.Errorf("the warnings are %q, want one that ends with %q", got, want)
 	}
 }

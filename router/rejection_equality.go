@@ -27,6 +27,5 @@ func (e *Rejection) Repeats(other *Rejection) bool {
 		e.BadTokenSignature == other.BadTokenSignature &&
 		e.TokenGroup == other.TokenGroup &&
 		slices.Equal(e.DifferingFields, other.DifferingFields) &&
-		e.ReturnMayBeRecorded == other.ReturnMayBeRecorded &&
 		slices.Equal(e.NotRestocked, other.NotRestocked)
 }

@@ -19,7 +19,6 @@ func TestRemovalWarnings(t *testing.T) {
 		"healthy":         {func(_, _ *status) {}, "d", ""},
 		"down":            {func(_, d *status) { d.Err = shardrpc.ErrUnreachable }, "d", "it does not respond"},
 		"removed at once": {func(_, _ *status) {}, "e", "Node e may not"},
-		"older peer":      {func(a, _ *status) { a.Status.HistoryHandover = shardrpc.HandoverUnsupported }, "", "older version runs on a."},
 		"stalled":         {func(_, d *status) { d.Status.HistoryHandover = shardrpc.HandoverStalled }, "", "no progress"},
 		"exited after its handover": {func(a, d *status) {
 			a.Status.ConfigRevision++

@@ -23,13 +23,11 @@ const (
 // an outage is reported soon.
 const timeoutAfterTimeout = 15 * time.Second
 
-// IsTransient reports whether a retry may soon succeed after the error. An error that waits for a cluster upgrade
-// is not transient.
+// IsTransient reports whether a retry may soon succeed after the error.
 func IsTransient(err error) bool {
-	unavailableErr, unavailable := errors.AsType[*Unavailable](err)
+	_, unavailable := errors.AsType[*Unavailable](err)
 	_, unknown := errors.AsType[*UnknownOutcome](err)
-	needsUpgrade := unavailable && unavailableErr.RejectedByRouter && unavailableErr.Reason == shardrpc.ReasonNotReady
-	return unknown || unavailable && !needsUpgrade
+	return unknown || unavailable
 }
 
 // Retry calls try, and repeats the call a few times while the error is transient. Operations on many SKUs use it,

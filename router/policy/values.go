@@ -24,11 +24,6 @@ func (f *Field) In(r *api.PatchSKURequest) reflect.Value {
 	return reflect.ValueOf(r).Elem().FieldByIndex(requestIndexes[f.Name])
 }
 
-// IsSet reports whether a request gives the field a value other than its default.
-func (f *Field) IsSet(r *api.PatchSKURequest) bool {
-	return !f.In(r).IsZero() && f.In(r).Interface() != f.Default
-}
-
 // InputLabel returns the label of the field's input in the console, which names the unit of a duration.
 func (f *Field) InputLabel() string {
 	if f.Kind == Seconds {
