@@ -126,10 +126,7 @@ export interface Availability {
    * expire.
    */
   may_return: boolean
-  /**
-   * The number of entries on the SKU's waitlist. Absent if there are none. It can also be absent before format version
-   * 10.
-   */
+  /** The number of entries on the SKU's waitlist. Absent if there are none. */
   waiting?: number
   /**
    * When the sale opens. If the SKU has a draw and the request has `buyer_id`, this is the buyer's turn. Present only
@@ -794,8 +791,8 @@ export interface Note {
   replayed?: boolean
   /**
    * `true` if the entry may not concern the SKU that you asked for. The request changed more than 100 SKUs, and their
-   * complete list is not available. Releases before format 6 wrote no lists, and a node whose history file is full can
-   * delete its oldest lists.
+   * complete list is not available. Entries from before format 6 have no list, and a node whose history file is full
+   * can delete its oldest lists.
    */
   sku_uncertain?: boolean
 }
@@ -838,9 +835,7 @@ export interface Problem {
    * rejection such as `insufficient-stock`, even though a later request can succeed.
    */
   retryable: boolean
-  /**
-   * What the error means for the order. Only `rejected` is a decision about the order. Older servers omit this field.
-   */
+  /** What the error means for the order. Only `rejected` is a decision about the order. */
   kind?: 'rejected' | 'temporary' | 'unknown' | 'invalid'
   /** The SKU that caused the error. */
   sku?: string
@@ -879,7 +874,7 @@ export interface Problem {
   hint?: Hint
   /**
    * For `events-compacted`, the cursor to pass as `after`. The stream then skips the gap, sends all events that are
-   * still retained, and then sends a snapshot of the current state. Absent before format version 7.
+   * still retained, and then sends a snapshot of the current state.
    */
   recovery_cursor?: string
 }
