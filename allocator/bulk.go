@@ -94,7 +94,7 @@ func (c *SealKey) codeFields(x *coder) {
 // RequiredRules implements VersionedCommand.
 func (*SealKey) RequiredRules() RulesVersion { return Rules6 }
 
-// PauseChange describes the last pause or resume of a SKU. It is the zero value if there was none since format 6.
+// PauseChange describes the last pause or resume of a SKU. It is the zero value if none was recorded.
 type PauseChange struct {
 	Version uint64 `json:"Version"` // The public version that the change created.
 	Job     uint64 `json:"Job"`     // The value of SetPaused.Job.

@@ -3,7 +3,7 @@ package allocator
 // Kind identifies a type of command in its encoding. Never reuse a value.
 type Kind uint8
 
-// The kinds of commands. The first group exists in every format.
+// The kinds of commands. Logs store their values.
 const (
 	KindReserve Kind = iota + 1
 	KindConfirm
@@ -19,7 +19,6 @@ const (
 	KindTransferAck
 	KindVerifyStateHash
 	KindCountBuyerUnits
-	// Since format 4.
 	KindSetReturnWindow
 	KindShip
 	KindShipSoldBefore
@@ -30,22 +29,17 @@ const (
 	KindReportStockLevel
 	KindEraseBuyer
 	KindMoveStock
-	// Since format 5.
 	KindEnableFormat5
 	KindActivateWaitlistEntry
 	KindExchange
 	KindSetSalesState
-	// Since format 6.
 	KindRaiseRules
 	KindAppendBulkEntry
 	KindSealKey
 	KindCancelShipment
-	// Since format 7.
 	KindResetBuyerCounts
 	KindClearWaitlist
-	// Since format 10.
 	KindActivateShard
-	// Since format 11.
 	KindReenterOrder
 )
 
@@ -70,25 +64,23 @@ type Reserve struct {
 	Reference   string
 	Lines       []Line // From 1 to MaxLines lines, sorted by SKU, with each SKU at most once.
 	// HasPurchaseToken means that the router has verified the key as a purchase token. The token is valid for this
-	// buyer or for any buyer. It covers the SKU of the only line or, since format 5, a bundle of the lines' SKUs.
+	// buyer or for any buyer. It covers the SKU of the only line or a bundle of the lines' SKUs.
 	HasPurchaseToken bool
-	// TokenScope replaces HasPurchaseToken for a verified token that may not cover all lines. Since format 7.
+	// TokenScope replaces HasPurchaseToken for a verified token that may not cover all lines.
 	TokenScope TokenScope
 	// HasAlternatives means that the request allows other lines (any_of), which the router tries if these lines are out
 	// of stock. Insufficient stock then takes precedence over the limits of lines that would not be reserved anyway.
-	// Since format 4.
 	HasAlternatives bool
-	// NoBackorder contains the positions of the lines that must not be backordered. It requires HasAlternatives. Since
-	// format 5.
+	// NoBackorder contains the positions of the lines that must not be backordered. It requires HasAlternatives.
 	NoBackorder LineSet
 	// Bundles lists the bundles that the lines were expanded from, sorted by SKU, with the total quantity of each. The
-	// ledger validates their policies when it takes the units, but never reserves or queues a bundle. Since format 6.
+	// ledger validates their policies when it takes the units, but never reserves or queues a bundle.
 	Bundles []Line
 	// RejectOnly means that the router proposes these lines only to obtain their rejection. If they are acceptable, the
-	// command changes nothing and returns CodeWouldSucceed. Since format 7.
+	// command changes nothing and returns CodeWouldSucceed.
 	RejectOnly bool
 	// EligibleAt is used only by JoinWaitlist. Earlier requests are in the wait queue until this time, so the entry
-	// gets no units before then unless an ActivateWaitlistEntry command arrives. Since format 5.
+	// gets no units before then unless an ActivateWaitlistEntry command arrives.
 	EligibleAt Millis
 }
 
@@ -110,7 +102,7 @@ type Confirm struct {
 	Lines            []Line
 	ClusterAvailable ClusterAvailable
 
-	// IfMatch is the revision that the reservation must have. Zero accepts any revision. Since format 5.
+	// IfMatch is the revision that the reservation must have. Zero accepts any revision.
 	IfMatch uint64
 }
 
@@ -165,7 +157,7 @@ type Exchange struct {
 	Bundles         []Line  // See Reserve.Bundles.
 	RejectOnly      bool    // See Reserve.RejectOnly.
 	// WithinLimitGroup requires that all added and removed SKUs share one limit group, and that no more units are added
-	// than removed. The exchange then needs no purchase token, and is allowed after the sale has ended. Since format 7.
+	// than removed. The exchange then needs no purchase token, and is allowed after the sale has ended.
 	WithinLimitGroup bool
 	ClusterAvailable ClusterAvailable
 }
@@ -184,16 +176,15 @@ type Return struct {
 	KeyTime     Millis    // See Reserve.KeyTime.
 	Buyer       BuyerHash // The buyer whose limit counted the units, or zero if there is none.
 	// WithoutClientKey means that the client sent no idempotency key, so that only a receipt can prevent a duplicate
-	// return. This field and the next two exist since format 4.
+	// return.
 	WithoutClientKey bool
 	From             ReturnSource // Whether shipped or unshipped units are returned.
 	WriteOff         bool         // The units do not become available again.
 
-	// At is the time of the return, or zero for now. This field and the At fields of Ship, ShipSoldBefore, Restock and
-	// Adjust exist since format 5.
+	// At is the time of the return, or zero for now.
 	At Millis
 
-	ReplayOnly bool // See InventoryCount.ReplayOnly. Since format 7.
+	ReplayOnly bool // See InventoryCount.ReplayOnly.
 }
 
 // ReturnSource selects the units to return from a partially shipped reservation.
@@ -220,7 +211,7 @@ type Ship struct {
 	At          Millis // The time of the shipment, or zero for now.
 }
 
-// CancelShipment makes shipped units of a confirmed reservation unshipped again. The units stay sold. Since format 6.
+// CancelShipment makes shipped units of a confirmed reservation unshipped again. The units stay sold.
 type CancelShipment struct {
 	Key         Key // Never zero.
 	Fingerprint Fingerprint
@@ -236,7 +227,7 @@ type ShipSoldBefore struct {
 	Before Millis // A time in the future means now.
 	At     Millis // The time of the shipment, or zero for now.
 	// Key identifies the client's idempotency key together with Before, or is zero. The shard stores it only if Before
-	// is in the future, because a retry cannot ship more otherwise. Since format 7.
+	// is in the future, because a retry cannot ship more otherwise.
 	Key Key
 }
 
@@ -246,12 +237,12 @@ type PutSKU struct {
 	Fingerprint Fingerprint
 	SKU         SKU
 	Policy      Policy
-	// HasOnHand creates the SKU with OnHand units. The command is then rejected if the SKU exists. From format 6 on,
+	// HasOnHand creates the SKU with OnHand units. The command is then rejected if the SKU exists.
 	// OnHand may be negative, which creates the SKU without units and then adjusts it as with Adjust.AllowNegative.
 	HasOnHand        bool
 	OnHand           Quantity
 	IfNoneMatch      bool   // The command is rejected if the SKU exists.
-	Paused           bool   // A newly created SKU starts paused. Since format 5.
+	Paused           bool   // A newly created SKU starts paused.
 	IfMatch          uint64 // The public version that the SKU must have, or zero for any.
 	Metadata         []byte // Opaque data that only the anchor stores.
 	ClusterAvailable ClusterAvailable
@@ -261,7 +252,7 @@ type PutSKU struct {
 type SetPaused struct {
 	SKU    SKU
 	Paused bool
-	// IfMatch is the public version that the SKU must have. Zero accepts any version. Since format 6.
+	// IfMatch is the public version that the SKU must have. Zero accepts any version.
 	IfMatch uint64
 	// Job identifies the bulk job that makes the change, or is zero. It requires IfMatch.
 	Job uint64
@@ -275,10 +266,10 @@ type Restock struct {
 	Quantity    Quantity
 	Reference   string
 	At          Millis // The time at which the units arrived, or zero for now.
-	KeyTime     Millis // See Reserve.KeyTime. Since format 6.
+	KeyTime     Millis // See Reserve.KeyTime.
 
 	// FollowsReturn marks the restock of units that a Return has written off. The key of that return survives the
-	// deletion of the SKU, so Key does too. Since format 7.
+	// deletion of the SKU, so Key does too.
 	FollowsReturn bool
 	// MayDiscard makes the command succeed without effect if the SKU does not exist or has no stock of its own. It
 	// requires FollowsReturn.
@@ -299,12 +290,12 @@ type Adjust struct {
 	ClusterAvailable ClusterAvailable
 	At               Millis // The time at which the stock changed, or zero for now.
 
-	KeyTime Millis // See Reserve.KeyTime. Since format 6.
+	KeyTime Millis // See Reserve.KeyTime.
 	// FirstUndoAttemptAt marks an adjustment that reverts the movement at At, and is the time of the first attempt to
-	// do so. The adjustment is rejected if the SKU was counted or created after that movement. Since format 6.
+	// do so. The adjustment is rejected if the SKU was counted or created after that movement.
 	FirstUndoAttemptAt Millis
 	// AllowNegative records a loss beyond the available units as a shortfall. Unlike an InventoryCount, the adjustment
-	// also changes the book inventory. Since format 6.
+	// also changes the book inventory.
 	AllowNegative bool
 }
 
@@ -324,7 +315,7 @@ type InventoryCount struct {
 	// rejected with CodePreconditionFailed.
 	ReplayOnly bool
 	// Undo makes the command revert an earlier count, unless it is the zero value. Counted, At and Booked are then
-	// ignored. Since format 6.
+	// ignored.
 	Undo             CountUndo
 	ClusterAvailable ClusterAvailable
 }
@@ -335,7 +326,7 @@ type InventoryCount struct {
 type DeleteSKU struct {
 	SKU     SKU
 	IfMatch uint64 // The public version that the SKU must have, or zero for any.
-	// IfStockStamp is the StockStamp that the SKU must have, or zero for any. Since format 6.
+	// IfStockStamp is the StockStamp that the SKU must have, or zero for any.
 	IfStockStamp uint64
 }
 
@@ -365,8 +356,8 @@ type MoveStock struct {
 	// BackAt is the time at which unsold units move back, in whole seconds. Zero makes the move permanent.
 	BackAt     Millis
 	ReplayOnly bool   // See InventoryCount.ReplayOnly.
-	KeyTime    Millis // See Reserve.KeyTime. Since format 6.
-	// OnlyAllocated limits Quantity to the units that SKU still has from the allocations of To. Since format 7.
+	KeyTime    Millis // See Reserve.KeyTime.
+	// OnlyAllocated limits Quantity to the units that SKU still has from the allocations of To.
 	OnlyAllocated bool
 
 	// EndsAllocation ends the allocation that SKU received from To and that is due at BackAt, regardless of
@@ -390,13 +381,12 @@ type CountBuyerUnits struct {
 	SKU   SKU
 	Buyer BuyerHash
 	Reset bool // Reset sets the buyer's count to zero.
-	// LimitGroup is the SKU's limit group. The command carries it because this shard may not know the SKU. Since
-	// format 5.
+	// LimitGroup is the SKU's limit group. The command carries it because this shard may not know the SKU.
 	LimitGroup LimitGroup
 }
 
 // ResetBuyerCounts restarts the counts of all buyers at zero, for a SKU and its limit group. Every active shard must
-// apply it. It succeeds even if the shard does not know the SKU. Since format 7.
+// apply it. It succeeds even if the shard does not know the SKU.
 type ResetBuyerCounts struct {
 	Key         Key // Never zero.
 	Fingerprint Fingerprint
@@ -407,7 +397,7 @@ type ResetBuyerCounts struct {
 
 // ClearWaitlist cancels a limited number of a SKU's waitlist entries. It is applied at the SKU's anchor. The sender
 // repeats it until Result.RemainingEntries is zero. Only that last result is stored
-// under the key. Since format 7.
+// under the key.
 type ClearWaitlist struct {
 	Key         Key // Never zero.
 	Fingerprint Fingerprint
@@ -469,7 +459,8 @@ type SetReturnWindow struct {
 	Window Millis // From 1 to MaxReturnWindow.
 }
 
-// EnableFormat5 switches the shard to the rules of format 5, which package ledger lists.
+// EnableFormat5 switches the shard to the rules of format 5, which package ledger lists. It occurs only in the stored
+// logs of that format, because RaiseRules includes it.
 type EnableFormat5 struct{}
 
 // SetSalesState stops or resumes all sales in the shard.

@@ -110,8 +110,7 @@ func (c *Reserve) codeFieldsSharedWithWaitlist(x *coder) {
 	x.optionalLineSet(has&reserveFlagNoBackorder, &c.NoBackorder)
 	x.lines(&c.Lines)
 	x.check(len(c.Lines) > 0, "no lines")
-	// A purchase token for several lines requires an extra byte. Routers before format 5 do not write it, so their
-	// command is rejected here instead of reaching a replica of their release, which could not apply it.
+	// A purchase token for several lines requires an extra byte, which is part of the stored encoding.
 	if c.HasPurchaseToken && len(c.Lines) > 1 {
 		x.check(x.presenceBits(true) == 1, "purchase token used with multiple SKUs")
 	}

@@ -23,9 +23,9 @@ type ReservationFilter struct {
 	// IncludeEnded also matches all ended reservations that still have a record or a receipt.
 	IncludeEnded bool `json:"Ended"`
 
-	// Preorders restricts the search to pre-orders. It is used with IncludeSold. Since format 5.
+	// Preorders restricts the search to pre-orders. It is used with IncludeSold.
 	Preorders PreorderFilter `json:"Preorders"`
-	// MatchMode applies to BuyerID and Reference. Nodes of earlier releases ignore it and match exactly.
+	// MatchMode applies to BuyerID and Reference.
 	MatchMode MatchMode `json:"Spelling,omitzero"`
 	// NormalizedBuyer is the hash of BuyerID after AppendNormalized. It is used with a MatchMode.
 	NormalizedBuyer BuyerHash `json:"NormalizedBuyer,omitzero"`

@@ -28,7 +28,7 @@ type Policy struct {
 	DefaultTTL        Millis   `json:"DefaultTTL"`
 	MaxTTL            Millis   `json:"MaxTTL"`
 	// MaxReservationLifetime limits the total lifetime of a reservation, including all extensions. It excludes the
-	// time on a waitlist. Zero means no limit. Since format 5.
+	// time on a waitlist. Zero means no limit.
 	MaxReservationLifetime Millis          `json:"MaxHold,omitzero"`
 	SaleStarts             Millis          `json:"SaleStarts"` // The start of the sale window, or zero for none.
 	SaleEnds               Millis          `json:"SaleEnds"`   // The exclusive end of the sale window, or zero for none.
@@ -38,7 +38,7 @@ type Policy struct {
 	RequirePurchaseToken   bool            `json:"RequireToken"`   // A reservation requires a purchase token.
 	BuyerRequired          bool            `json:"BuyerRequired"`  // A reservation requires a buyer ID.
 	BackorderLimit         Quantity        `json:"BackorderLimit"` // The most units that can be sold before they arrive.
-	// RestockExpectedAt is the time at which the shop expects more units, or zero if it is not set. Since format 5.
+	// RestockExpectedAt is the time at which the shop expects more units, or zero if it is not set.
 	RestockExpectedAt Millis `json:"ExpectedAt"`
 	// LowAt is the threshold of unsold stock for EventSKULow. Zero disables that event.
 	LowAt Quantity `json:"LowAt"`
@@ -49,19 +49,18 @@ type Policy struct {
 	// IsBundle means that the SKU consists of other SKUs and has no stock. Only routers interpret its components.
 	IsBundle bool `json:"Composed"`
 	// Untracked means that the SKU never sells out. A shard creates the units that a reservation takes, and discards
-	// the units that become free. The value is fixed when the SKU is created. Since format 6.
+	// the units that become free. The value is fixed when the SKU is created.
 	Untracked bool `json:"Untracked,omitzero"`
 	// Incarnation distinguishes this SKU from deleted SKUs with the same name. It is normally the SKU's creation
 	// time. It is zero if no SKU had been deleted at the anchor when this one was created.
 	Incarnation Millis `json:"Born"`
-	// LimitGroup names the group of SKUs that share MaxPerBuyer. Since format 5.
+	// LimitGroup names the group of SKUs that share MaxPerBuyer.
 	LimitGroup LimitGroup `json:"Group,omitzero"`
 	// DrawLength is the time after SaleStarts over which the buyers' turns are spread, or zero if the sale has no draw.
-	// See OpensFor. Since format 10.
+	// See OpensFor.
 	DrawLength Millis `json:"DrawLength,omitzero"`
 
 	// InternalChanges counts the versions that changed only AnchorNeedsStock. Only the anchor keeps the count.
-	// Since format 6.
 	InternalChanges uint64 `json:"InternalChanges,omitzero"`
 }
 

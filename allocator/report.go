@@ -35,12 +35,11 @@ type BucketReport struct {
 	Created      Millis  `json:"Created"`
 	Updated      Millis  `json:"Updated"`
 
-	LastPauseOrResume PauseChange `json:"LastPause,omitzero"` // Only the anchor knows it. Since format 6.
-	Counts            CountState  `json:"Counts,omitzero"`    // Only the anchor knows it. Since format 6.
+	LastPauseOrResume PauseChange `json:"LastPause,omitzero"` // Only the anchor knows it.
+	Counts            CountState  `json:"Counts,omitzero"`    // Only the anchor knows it.
 
 	// EmptiedByRemovalAt is the log time at which the bucket's last available units were taken off sale, for example by an
 	// adjustment or as safety stock. It is zero if a reservation has emptied the bucket since then. Only the anchor sets it.
-	// Since format 9.
 	EmptiedByRemovalAt Millis `json:"EmptiedByRemovalAt,omitzero"`
 
 	// InitialAndRestocked is the total of the initial stock and all restocks. Only the anchor sets it.
@@ -54,8 +53,8 @@ type BucketReport struct {
 	// NotInWarehouse is the number of available, reserved or committed units that are not in the warehouse, because of
 	// the backorder limit or a shortfall. A shard that is not the anchor counts only its available units.
 	NotInWarehouse Quantity `json:"Short"`
-	// ShortfallSinceFormat5 is the number of units that should be in the warehouse but are missing. Releases before
-	// format 5 do not set it, so use the Shortfall method instead.
+	// ShortfallSinceFormat5 is the number of units that should be in the warehouse but are missing. It is not valid
+	// in a state that was stored before format 5, so use the Shortfall method instead.
 	ShortfallSinceFormat5 Quantity `json:"Missing"`
 	UsesFormat5Rules      bool     `json:"Facts"` // The shard applies the rules of format 5.
 	Shipped               Quantity `json:"Gone"`  // The units that this shard has shipped or written off, net of returns.
@@ -136,7 +135,7 @@ type SKUSummary struct {
 	// Name is the product name. The code that builds the list extracts it from the SKU's metadata.
 	Name string `json:"Name,omitempty"`
 	// LowStock means that the SKU has a low-stock threshold, and that its last stock alert found it at or below that
-	// threshold. Only lists set it, since format 7.
+	// threshold. Only lists set it.
 	LowStock bool `json:"Low,omitzero"`
 }
 

@@ -235,7 +235,7 @@ type Result struct {
 	// PolicyVersion is the SKU's policy version after a PutSKU, SetPaused, DeleteSKU, Restock, Adjust, InventoryCount
 	// or MoveStock.
 	PolicyVersion uint64
-	// InternalChanges is the policy's field of that name. It is set only together with PolicyVersion. Since format 6.
+	// InternalChanges is the policy's field of that name. It is set only together with PolicyVersion.
 	InternalChanges uint64
 	// CreatedSKU is true if a PutSKU created the SKU.
 	CreatedSKU bool

@@ -3,8 +3,8 @@ package allocator
 // RulesVersion is the version of the rules by which a shard applies commands. Each version has the number of the
 // format that introduced it. Zero stands for the rules of format 5 and earlier.
 //
-// Replicas of two releases apply the same log, and a new release replays the log of an old one. A changed rule must
-// therefore take effect at a fixed position in the log, which is where the version is raised.
+// A stored log must replay exactly, and replicas of two releases apply the same log during a rolling restart. A changed
+// rule must therefore take effect at a fixed position in the log, which is where the version is raised.
 type RulesVersion uint8
 
 const (

@@ -115,7 +115,7 @@ func hasOnlyPlainBytes[T ~string | ~[]byte](s T) bool {
 	return true
 }
 
-// isPlainSKUByte is true for the bytes that IsValidFormat3SKU allows. Nearly all SKUs are plain.
+// isPlainSKUByte is true for ASCII letters, digits, dots, underscores, colons and hyphens. Nearly all SKUs are plain.
 var isPlainSKUByte = func() (t [256]bool) {
 	for _, c := range []byte("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._:-") {
 		t[c] = true
@@ -182,8 +182,8 @@ type Reservation struct {
 	Shipped  []Line `json:"Shipped"`
 	Returned []Line `json:"Returned"`
 	// Unshipped lists the units of a confirmed reservation that were neither shipped nor returned, including backordered
-	// units. It is valid only if UnshippedKnown is true, which it is not for a purged sale, in a result from before
-	// format 9, or in a read from an older release.
+	// units. It is valid only if UnshippedKnown is true, which it is not for a purged sale, or in a result from before
+	// format 9.
 	Unshipped      []Line `json:"Unshipped"`
 	UnshippedKnown bool   `json:"UnshippedKnown"`
 	// Untracked lists the SKUs of the lines that are not goods. Only a read of a confirmed reservation has the list.

@@ -51,14 +51,14 @@ func (c *UnitChange) quantities() [7]*Quantity {
 }
 
 // unitChangesKind marks the record that contains the unit changes of a log entry. The record is framed like an event,
-// and follows the last event of the entry. Releases that do not know the record skip it as an event of an unknown kind.
-// Because it comes last, every release gives the real events the same positions and IDs.
+// and follows the last event of the entry. The record therefore does not affect the positions and IDs of the events, which
+// consumers have stored.
 //
 // The record contains the log time (8 bytes) and the changes. Each change is a SKU, a byte with one bit for each
 // quantity that is not zero, and those quantities. If that byte has hasFormat9Fields, Marks and PolicyDelta follow.
 const unitChangesKind EventKind = 0xff
 
-// hasFormat9Fields is the bit after those of the quantities. Earlier releases reject a change that has it.
+// hasFormat9Fields is the bit after those of the quantities. No change from before format 9 has it.
 const hasFormat9Fields = 1 << 7
 
 // AppendUnitChanges appends the record of a log entry's unit changes to the entry's encoded events. It ignores the

@@ -48,8 +48,8 @@ func TestZeroUnitChangesAreOmitted(t *testing.T) {
 	}
 }
 
-// TestOlderReleasesSkipUnitChanges decodes the record as an event, which is what older releases do.
-func TestOlderReleasesSkipUnitChanges(t *testing.T) {
+// TestUnitChangesFollowTheEvents checks that the record does not shift the positions of the events.
+func TestUnitChangesFollowTheEvents(t *testing.T) {
 	events, _ := entryWithChanges()
 	var kinds []EventKind
 	for kind, body := range eachEvent(events) {

@@ -7,7 +7,7 @@ import (
 	"stockade/allocator"
 )
 
-// This file contains code that exists only for the data and the snapshots of older formats, and for upgrades from them.
+// This file contains code that exists only for the data and the snapshots of older formats, and for the replay of their logs.
 
 // Snapshot version 3 stores the kind of an outbox message in the high bits of its bucket number. A ticket follows the
 // waitlist messages and the messages of moves.
@@ -83,8 +83,8 @@ func (s *State) misreadSaleBeforeRules7(sale *loadedSale) *loadedSale {
 	return misread
 }
 
-// omitUnshippedBeforeRules9 prepares a reservation from a read for its encoding in a result or an event. Older releases
-// ignore the unshipped units in the JSON of a read, but cannot decode a result that has them.
+// omitUnshippedBeforeRules9 prepares a reservation from a read for its encoding in a result or an event. A log from
+// before format 9 must replay without the unshipped units, because the state hash covers the bytes of each result.
 func (s *persistentState) omitUnshippedBeforeRules9(r *allocator.Reservation) {
 	if !s.usesRules9() {
 		r.OmitUnshipped()
@@ -177,8 +177,8 @@ func (s *State) enableFormat5() {
 	}
 }
 
-// requiresFormat5 reports whether a command uses a feature of format 5, such as the time of a physical event. Such
-// a command can arrive before allocator.EnableFormat5.
+// requiresFormat5 reports whether a command uses a feature of format 5, such as the time of a physical event. In a
+// stored log, such a command can precede allocator.EnableFormat5.
 func requiresFormat5(c allocator.Command) bool {
 	switch c := c.(type) {
 	case *allocator.Ship:
@@ -208,7 +208,8 @@ func requiresFormat5(c allocator.Command) bool {
 // UsesFormat5 reports whether the shard applies the rules of format 5 or a later format.
 func (s *persistentState) UsesFormat5() bool { return s.format5Since != 0 }
 
-// clearFormat9Fields removes the parts of the changes that releases before format 9 cannot decode.
+// clearFormat9Fields removes the parts of the changes that the rules of format 9 added. The replay of an older log must
+// emit the same events that were delivered.
 func (c *unitChanges) clearFormat9Fields() {
 	for i := range c.list {
 		c.list[i].Marks = 0

@@ -102,8 +102,8 @@ func TestReturnsOfSalesBeforeReceipts(t *testing.T) {
 	s.expectCode(s.returnCommand(old, one), allocator.CodeLinesExceedReservation)
 }
 
-// TestSnapshotVersionWithoutReceipts checks that a state without receipts is written in the snapshot version that
-// nodes of format 3 can read.
+// TestSnapshotVersionWithoutReceipts checks that a state without receipts is written in the snapshot version of
+// format 3.
 func TestSnapshotVersionWithoutReceipts(t *testing.T) {
 	s := newFixtureInFormat(t, format.OldestReleased)
 	for _, want := range []byte{2, 3} {

@@ -1,7 +1,7 @@
 package ledger
 
 // testdata/log-v5.bin.gz contains random commands under the rules of formats 4 and 5, with checksums of what an
-// earlier implementation made of them. Replicas of older releases apply the same log as new ones, so the outcome must
+// earlier implementation made of them. A stored log must replay exactly, so the outcome must
 // never change. Never record the file again.
 
 import (

@@ -14,8 +14,7 @@ import "stockade/allocator"
 //   - Units that have not arrived do not count as shipped (preorder.go).
 //   - Backorders and the waitlist receive units before new requests do (backorder_queue.go, waitlist.go).
 //
-// Before format 5 is enabled, replicas of older releases may apply the same log. Each of these rules therefore
-// checks format5Since.
+// A log from before format 5 must replay exactly, so each of these rules checks format5Since.
 
 // reportsPhysicalEvent reports whether commands of a kind describe an event that has already happened in the
 // warehouse.

@@ -41,7 +41,8 @@ const (
 // WriteTo writes a snapshot that Restore can read. It returns the number of bytes written and any error from out.
 func (v *View) WriteTo(out io.Writer) (int64, error) {
 	w := container.NewSnapshotWriter(out)
-	// Use the oldest version that can represent the state, because nodes of older releases may have to read it.
+	// Each version implies its rules, so a state with older rules needs an older version. Such a state is written by a
+	// recovery, during the replay of an old log, after a restore, and for an empty shard in a backup.
 	w.Version = snapshotVersion
 	switch {
 	case v.records.Receipts.ReturnWindow == 0:
@@ -78,7 +79,7 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 
 func (v *View) writeHeaderAndScalars(w *container.SnapshotWriter) {
 	w.Uint64s(snapshotMagic, w.Version)
-	inactiveShards := v.cfg.Shards - v.cfg.InUse // This is usually 0, which is the value that older releases expect.
+	inactiveShards := v.cfg.Shards - v.cfg.InUse // This is 0 before format 4.
 	shardCounts := uint64(v.cfg.Shards) | uint64(inactiveShards)<<32
 	shardCounts |= uint64((*persistentState)(v).shardsLeftInactiveBySplit()) << 48 // This is 0 before format 10.
 	w.Uint64s(uint64(v.cfg.Shard), shardCounts, uint64(v.cfg.Retention), uint64(v.cfg.ExpiryPerStamp))

@@ -122,7 +122,7 @@ func (s *persistentState) PossiblyBackInStock(
 func (s *persistentState) scanAnchoredSKUs(
 	from, maxBuckets, maxResults int, matches func(*bucket) bool,
 ) (lines []allocator.Line, next int) {
-	if s.records.Receipts.ReturnWindow == 0 { // Clusters of format 3 have no stock alerts.
+	if s.records.Receipts.ReturnWindow == 0 { // A state of format 3 cannot store stock alerts.
 		return nil, 0
 	}
 	next = min(from+maxBuckets, s.stock.buckets.Len())

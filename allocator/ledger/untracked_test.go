@@ -10,7 +10,7 @@ import (
 )
 
 // TestReadsNameUntrackedLines reads an order from its record and from its receipt. The list of its untracked lines must
-// stay out of encoded results, which are hashed and which older releases decode.
+// stay out of encoded results, because the state hash covers their bytes.
 func TestReadsNameUntrackedLines(t *testing.T) {
 	s := newFixtureInFormat(t, format.Newest)
 	lamp := s.createSKU("lamp", 1, unrestrictedPolicy())

@@ -6,8 +6,8 @@ import (
 )
 
 // These hash functions are used for the indexes, the choice of anchor shards, and the state hash. They are part of
-// the replicated behavior and must never change. A change would move the anchors of SKUs, and would stop replicas
-// of other releases with a state hash mismatch.
+// the replicated behavior and must never change. A change would move the anchors of SKUs, and the replay of a
+// stored log would stop with a state hash mismatch.
 
 // The mixing constants. Each is odd and has about as many one bits as zero bits.
 const (

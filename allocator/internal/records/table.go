@@ -354,8 +354,8 @@ func (t *Table) AddExtraLine(p *Page, l RecordLine) {
 }
 
 // minLinesToCompact is the number of extra lines that a page must exceed before it is compacted. It is twice the lines
-// that a page can use in format 5. The value must not change, because nodes of that format reject a snapshot with much
-// larger pages.
+// that a page can use in format 5. The value must not grow, because a snapshot of that format cannot have much larger
+// pages.
 const minLinesToCompact = 2 * RecordsPerPage * allocator.MaxLinesFormat5
 
 // ReplaceLines sets the lines and the revision of a reservation. If the lines do not fit their current space, it
