@@ -58,7 +58,7 @@ type BackupHeader struct {
 	Shards              []ShardBackupInfo `json:"shards"`
 	SalesStopped        bool              `json:"sales_stopped,omitempty"` // All sales were stopped. See VerifyBackup.
 	// ReturnWindowMS is the return window that an operator had set for the cluster. It is zero if the nodes' settings
-	// applied, and in backups of older releases.
+	// applied, and in backups before format 11.
 	ReturnWindowMS int64 `json:"returns_ms,omitempty"`
 	// MayBeIncomplete is true if a shard had no leader, and too few of its replicas responded to prove that its state
 	// has every acknowledged write. TakenAt is then the time from which writes may be missing.
@@ -195,7 +195,7 @@ type BackupTotals struct {
 // between two shards has lost or duplicated units. It keeps only one shard in memory at a time. If visit is not
 // nil, it is called with the state of each shard.
 //
-// The returned header also has SalesStopped set if only the shards record the stop, as in backups of older releases.
+// The returned header also has SalesStopped set if only the shards record the stop, as in an old backup.
 func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, totals BackupTotals, err error) {
 	b, err := NewBackupReader(r)
 	if err != nil {

@@ -15,8 +15,8 @@ const (
 	maxErasuresPerFrame = (dataFramePayloadSize - erasuresHeaderLen) / erasureLen
 )
 
-// erasuresForSnapshot returns the erasures that a snapshot must contain. Before format 7, events do not outlast the
-// installation of a snapshot, so it needs none. The caller holds mu.
+// erasuresForSnapshot returns the erasures that a snapshot must contain. A state with rules before format 7 has no
+// event history, so no events outlast the installation of its snapshot. The caller holds mu.
 func (f *FSM) erasuresForSnapshot() events.ErasureList {
 	if f.cfg.Events == nil || f.state.Rules() < allocator.Rules7 {
 		return events.ErasureList{}

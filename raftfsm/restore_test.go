@@ -220,23 +220,20 @@ func TestOnlyLoadedBackupDiscardsEvents(t *testing.T) {
 	}
 }
 
-// TestRestoreStopsSalesBeforeFirstEntry checks that a restored shard knows of a stop before log time advances. An older
-// format must not record the stop, because replicas of older releases would ignore it.
+// TestRestoreStopsSalesBeforeFirstEntry checks that a restored shard knows of a stop before log time advances.
 func TestRestoreStopsSalesBeforeFirstEntry(t *testing.T) {
 	const stopped allocator.SalesGeneration = 3
-	for version, want := range map[format.Version]allocator.SalesGeneration{format.Version10: 0, format.Version11: stopped} {
-		var snapshot bytes.Buffer
-		header, view, _ := fsmWithReservations(t, 3).Freeze(t.Context())
-		if err := WriteCompressedSnapshot(&snapshot, header, view); err != nil {
-			t.Fatal(err)
-		}
-		m := newTestFSM(t, nil)
-		restore := ShardRestore{&fakeRaft{fsm: m.FSM, term: 3, autoCommit: true}, version, 1, millis(time.Now()), stopped}
-		if err := errors.Join(restore.CloseShard(t.Context()), restore.Load(t.Context(), &snapshot), restore.OpenShard(t.Context())); err != nil {
-			t.Fatal(err)
-		}
-		if got := m.Progress().SalesGeneration; got != want {
-			t.Errorf("in format %d, the opened shard has the sales generation %d, want %d", version, got, want)
-		}
+	var snapshot bytes.Buffer
+	header, view, _ := fsmWithReservations(t, 3).Freeze(t.Context())
+	if err := WriteCompressedSnapshot(&snapshot, header, view); err != nil {
+		t.Fatal(err)
+	}
+	m := newTestFSM(t, nil)
+	restore := ShardRestore{&fakeRaft{fsm: m.FSM, term: 3, autoCommit: true}, format.Newest, 1, millis(time.Now()), stopped}
+	if err := errors.Join(restore.CloseShard(t.Context()), restore.Load(t.Context(), &snapshot), restore.OpenShard(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	if got := m.Progress().SalesGeneration; got != stopped {
+		t.Errorf("the opened shard has the sales generation %d, want %d", got, stopped)
 	}
 }

@@ -54,7 +54,7 @@ const (
 	MemoryFull
 	// HomeShardChanged means that another shard processes the command since the cluster was split.
 	HomeShardChanged
-	// Withdrawn means that the request has left the wait queue, because its caller has disconnected. Since format 7.
+	// Withdrawn means that the request has left the wait queue, because its caller has disconnected.
 	Withdrawn
 
 	// ReasonCount is the number of reasons.

@@ -36,7 +36,7 @@ func NewInFormat(t T, cfg ledger.Config, v format.Version) *ledger.State {
 	return state
 }
 
-// Upgrade brings a ledger to a format, as its leader does after the cluster has switched to that format.
+// Upgrade brings a ledger to a format, with the commands that a log of that format has.
 func Upgrade(t T, state *ledger.State, to format.Version) {
 	t.Helper()
 	for _, command := range formattest.UpgradeCommands(to) {
