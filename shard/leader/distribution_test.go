@@ -159,7 +159,7 @@ func TestUnsoldStockStaysWhereItIs(t *testing.T) {
 	}, sent.record)
 }
 
-// TestReturnedUnitsAreNotDistributedAgain plays a leader of format 5, which sends small stocks back to the anchor.
+// TestReturnedUnitsAreNotDistributedAgain checks that units that move back to the anchor stay there.
 func TestReturnedUnitsAreNotDistributedAgain(t *testing.T) {
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku := skuAnchoredAt(0, 3, "lamp")

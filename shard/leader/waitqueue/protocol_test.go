@@ -12,7 +12,6 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
-	"stockade/raftfsm/format"
 )
 
 const (
@@ -61,14 +60,12 @@ func planWithAllFaults(r *rand.Rand) plan {
 	p.split = r.IntN(3) == 0
 	p.narrowWindows = r.IntN(2) == 0
 	p.distribute = r.IntN(4) > 0
-	p.drawFormats(r)
-	hasFormat6 := p.reaches(format.Version6)               // A command of that format would upgrade its shard.
-	if hasFormat6 && p.buyerLimit == 0 && r.IntN(2) == 0 { // The checks of the limit assume that every SKU has one.
+	if p.buyerLimit == 0 && r.IntN(2) == 0 { // The checks of the limit assume that every SKU has one.
 		p.untracked = r.Float64()
 		p.bundle = r.Float64()
 		p.largeCart = max(0, r.Float64()/2-0.25)
 	}
-	if hasFormat6 && p.pause == 0 { // The checks of a pause assume that nothing else changes a policy's version.
+	if p.pause == 0 { // The checks of a pause assume that nothing else changes a policy's version.
 		p.allowNegative = r.Float64()
 	}
 	if p.narrowWindows && p.largeCart > 0 {
@@ -80,8 +77,7 @@ func planWithAllFaults(r *rand.Rand) plan {
 // TestProtocol simulates whole sales over an abstract log. The sales include retries, duplicates, long waits,
 // pulls, transfers, extensions, expiry, confirmations, cancellations, returns, restocks, adjustments, shortfalls, pauses,
 // per-buyer limits, bundles, untracked SKUs and large carts. The faults include lost and late messages, terms that end
-// with commands in flight, restarts from snapshots and a cluster split. Half of the clusters start in an older
-// format, and most of those are upgraded during the sale.
+// with commands in flight, restarts from snapshots and a cluster split.
 //
 // Every order must get a decision, and every decision must hold. No unit may be lost or created, and no order may
 // be rejected while its units were available throughout.
@@ -136,7 +132,6 @@ type eventCounts struct {
 	backlogs                                int // steps after which pulls waited for their window
 	largeCarts, bundles, untrackedLines     int // served orders of these kinds
 	shortfalls                              int // adjustments that left a shortfall
-	upgrades                                int // shards that got newer rules while orders were open
 }
 
 func (t *eventCounts) counters() []*int {
@@ -146,7 +141,7 @@ func (t *eventCounts) counters() []*int {
 		&t.restocks, &t.increases, &t.decreases, &t.extensions, &t.partialConfirms, &t.returns,
 		&t.pauses, &t.paused, &t.limited, &t.reused, &t.tasksServed, &t.tasksRejected,
 		&t.splits, &t.moved, &t.overdueReads, &t.screenedOut, &t.passedQueues, &t.backlogs, &t.topUps,
-		&t.largeCarts, &t.bundles, &t.untrackedLines, &t.shortfalls, &t.upgrades,
+		&t.largeCarts, &t.bundles, &t.untrackedLines, &t.shortfalls,
 	}
 }
 
@@ -273,8 +268,6 @@ var shrinkSteps = []func(*plan) bool{
 	func(p *plan) bool { return shrinkValue(&p.bundle, 0) },
 	func(p *plan) bool { return shrinkValue(&p.largeCart, 0) },
 	func(p *plan) bool { return shrinkValue(&p.allowNegative, 0) },
-	func(p *plan) bool { return shrinkValue(&p.firstFormat, 0) },
-	func(p *plan) bool { return shrinkValue(&p.upgradeTo, 0) },
 	func(p *plan) bool { return disable(&p.split) },
 	func(p *plan) bool { return disable(&p.distribute) },
 }
@@ -288,7 +281,7 @@ func disable(flag *bool) bool {
 
 // shrinkValue moves an int halfway to least, and sets a value of any other type to least. It returns false if the
 // value is not above least.
-func shrinkValue[T int | float64 | time.Duration | allocator.Quantity | format.Version](v *T, least T) bool {
+func shrinkValue[T int | float64 | time.Duration | allocator.Quantity](v *T, least T) bool {
 	if *v <= least {
 		return false
 	}

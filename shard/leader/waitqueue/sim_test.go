@@ -14,7 +14,6 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
-	"stockade/raftfsm/format"
 	"stockade/tests/harness/ledgertest"
 )
 
@@ -34,7 +33,6 @@ import (
 //   - simcart_test.go simulates untracked SKUs, bundles and large carts.
 //   - simdistribution_test.go simulates stock distribution.
 //   - simsplit_test.go simulates a cluster split.
-//   - simupgrade_test.go simulates older formats and upgrades.
 
 // plan holds the parameters of a simulation run. Unless noted otherwise, a float64 is a probability.
 type plan struct {
@@ -71,9 +69,6 @@ type plan struct {
 	split             bool                // Only shard 0 is active at first.
 	narrowWindows     bool                // Pull windows start with one slot, so that pulls queue up.
 	setup             func(w *simulation) // places additional orders
-
-	firstFormat format.Version // the format in which the cluster starts; 0 means the newest
-	upgradeTo   format.Version // the format to which the cluster switches during the run; 0 means no upgrade
 
 	distribute bool // Anchors distribute the stock of SKUs that are likely to sell.
 
@@ -212,13 +207,11 @@ func newSimulation(t testing.TB, seed uint64, p plan) *simulation {
 	if p.split {
 		sim.after(sim.randomDuration(p.arrivalSpread*2), func() string { return "the cluster is split" }, sim.split)
 	}
-	sim.scheduleUpgrade()
 	for range p.restarts {
 		sh := sim.shards[sim.rand.IntN(p.shards)]
 		sim.after(sim.randomDuration(p.arrivalSpread*2), sh.label("is restarted"), func() { sh.restart() })
 	}
 	for _, sh := range sim.shards {
-		sim.after(sim.randomDuration(p.arrivalSpread*2), sh.label("returns small stocks, as older releases do"), sh.returnSmallStocks)
 		if p.ttl > 0 {
 			sim.after(sim.randomDuration(tickInterval), sh.label("ticks"), func() { sh.tick() })
 		}

@@ -51,17 +51,3 @@ func (sh *simShard) distribute(sku allocator.SKU, reports allocator.Cut) {
 		})
 	}
 }
-
-// returnSmallStocks sends small stocks back to their anchors, as the leaders of format 5 and earlier do during a
-// rolling upgrade.
-func (sh *simShard) returnSmallStocks() {
-	const small = 5
-	for _, sku := range sh.sim.skus {
-		anchor, units := sh.sim.anchor(sku), sh.state.Available(sku)
-		if anchor != sh && units > 0 && units < small && sh.state.UnacknowledgedMessageCount(anchor.shard) == 0 {
-			sh.apply((&allocator.TransferOut{SKU: sku, To: anchor.shard, Quantity: units}).AppendTo(nil))
-		}
-	}
-	sh.scheduleStep()
-	sh.stepSender()
-}

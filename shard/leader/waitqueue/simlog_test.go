@@ -7,6 +7,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/tests/harness/ledgertest"
 )
 
 // This file simulates a shard's log. It covers log time and expiry, commands with an unknown outcome, retries and
@@ -130,7 +131,7 @@ func (sh *simShard) snapshot() {
 // replay builds a replica from the snapshot and the log.
 func (sh *simShard) replay() *ledger.State {
 	var err error
-	st := sh.sim.newLedger(sh.state.Config())
+	st := ledgertest.New(sh.sim.t, sh.state.Config())
 	if len(sh.log.snapshot) > 0 {
 		st, err = ledger.Restore(bytes.NewReader(sh.log.snapshot))
 		if sh.shard == 0 {

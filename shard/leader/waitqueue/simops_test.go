@@ -19,19 +19,10 @@ type task struct {
 	onResponse  func(r allocator.Result) // called when the client gets the result; may be nil
 	tookEffect  bool                     // set by onApplied
 	storedCode  *allocator.Code          // the code that retries with the task's key must replay
-	// The task got a rejection that the rules of format 5 do not store, so a later attempt may take effect.
+	// The task got a rejection that the ledger does not store, so a later attempt may take effect.
 	rejectionNotStored bool
 
 	lastCommitAt time.Time // when the most recently proposed attempt is applied
-}
-
-// recordRejectedReport records that a shard has rejected an adjustment or a return.
-func (t *task) recordRejectedReport(sh *simShard, code allocator.Code) {
-	if sh.state.UsesFormat5() {
-		t.rejectionNotStored = true
-	} else {
-		t.storedCode = &code
-	}
 }
 
 // The keys of reservations and tasks differ in a byte that does not affect their home shard.
@@ -162,7 +153,7 @@ func (sim *simulation) stockChangeTask(sku allocator.SKU, delta allocator.Quanti
 		}
 		sim.expectResult(t.description, r, false, allocator.CodeOK, allocator.CodeTooFewAvailableToRemove)
 		if r.Code != allocator.CodeOK && len(r.Shortages) == 0 {
-			t.recordRejectedReport(sim.anchor(sku), r.Code)
+			t.rejectionNotStored = true
 		}
 		if r.Code == allocator.CodeOK {
 			t.storedCode = &r.Code

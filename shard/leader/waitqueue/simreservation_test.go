@@ -19,7 +19,6 @@ type expectedReservation struct {
 	lines              []allocator.Line // the reserved or sold lines, which remain set after the reservation ends
 	soldLines          []allocator.Line // the lines that were confirmed, regardless of returns
 	sold               bool
-	soldBeforeFormat5  bool
 	canceled           bool
 	confirmRejected    bool // A late confirmation was finally rejected.
 }
@@ -196,7 +195,7 @@ func (o *order) cancel(delay time.Duration) {
 			sim.expectResult(t.description, r, false, allocator.CodeReservationConfirmed)
 		default:
 			sim.expectResult(t.description, r, true, allocator.CodeOK)
-			b.expected.canceled = b.expected.canceled || b.reservationShard().state.UsesFormat5()
+			b.expected.canceled = true
 		}
 	}
 	o.sendFollowUp(delay, t, func(allocator.Key) allocator.Command { return &allocator.Cancel{ID: b.reservation} })
@@ -214,17 +213,13 @@ func (o *order) confirm(delay time.Duration) {
 		switch status := b.expected.status(r.At); status {
 		case allocator.StatusConfirmed:
 			want := b.expectedCodeOfRepeatedConfirm(c)
-			if b.expected.soldBeforeFormat5 && b.reservationShard().state.UsesFormat5() {
-				want = r.Code // The older rules did not record which units were sold.
-			}
 			sim.expectResult(t.description, r, want == allocator.CodeOK, want)
 			t.tookEffect = t.tookEffect || want == allocator.CodeOK
 			return
 		case allocator.StatusCanceled:
 			sim.expectResult(t.description, r, false, allocator.CodeReservationCanceled)
 		case allocator.StatusExpired:
-			if state := b.reservationShard().state; r.Code == allocator.CodeSKUPaused && state.UsesFormat5() &&
-				state.BriefBucketReport(r.SKU).Policy.Paused {
+			if state := b.reservationShard().state; r.Code == allocator.CodeSKUPaused && state.BriefBucketReport(r.SKU).Policy.Paused {
 				t.rejectionNotStored = true
 				return
 			}
@@ -256,7 +251,7 @@ func (o *order) confirm(delay time.Duration) {
 	o.sendFollowUp(delay, t, func(allocator.Key) allocator.Command { return c })
 }
 
-// expectedCodeOfRepeatedConfirm returns the result of confirming a confirmed reservation. The rules of format 5 reject
+// expectedCodeOfRepeatedConfirm returns the result of confirming a confirmed reservation. The ledger rejects
 // the command if all units were returned, or if it names other units than were sold.
 func (o *order) expectedCodeOfRepeatedConfirm(c *allocator.Confirm) allocator.Code {
 	requested := c.Lines
@@ -265,8 +260,6 @@ func (o *order) expectedCodeOfRepeatedConfirm(c *allocator.Confirm) allocator.Co
 	}
 	hasUnits := slices.ContainsFunc(o.expected.lines, func(l allocator.Line) bool { return l.Quantity > 0 })
 	switch {
-	case !o.reservationShard().state.UsesFormat5():
-		return allocator.CodeOK
 	case !hasUnits:
 		return allocator.CodeReservationCanceled
 	case !slices.Equal(requested, o.expected.soldLines):
@@ -279,7 +272,6 @@ func (o *order) expectedCodeOfRepeatedConfirm(c *allocator.Confirm) allocator.Co
 func (o *order) recordConfirm(lines []allocator.Line) {
 	o.expected.sold = true
 	o.expected.soldLines = o.lines
-	o.expected.soldBeforeFormat5 = !o.reservationShard().state.UsesFormat5()
 	if len(lines) > 0 {
 		o.expected.soldLines = lines
 		o.home.sim.counts.partialConfirms++
@@ -327,7 +319,7 @@ func (o *order) returnUnits(delay time.Duration) {
 			return
 		case !b.expected.sold:
 			sim.expectResult(t.description, r, false, allocator.CodeReservationNotConfirmed)
-			t.recordRejectedReport(b.reservationShard(), r.Code)
+			t.rejectionNotStored = true
 			return
 		case slices.ContainsFunc(back, func(l allocator.Line) bool { return l.Quantity > unitsOf(b.expected.lines, l.SKU) }):
 			sim.expectResult(t.description, r, false, allocator.CodeLinesExceedReservation)

@@ -9,6 +9,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/shard/leader/outbox"
+	"stockade/tests/harness/ledgertest"
 )
 
 const (
@@ -36,7 +37,7 @@ type simShard struct {
 }
 
 func newSimShard(sim *simulation, shard allocator.ShardID) *simShard {
-	st := sim.newLedger(ledger.Config{Shard: shard, Shards: sim.plan.shards, InUse: sim.activeShards})
+	st := ledgertest.New(sim.t, ledger.Config{Shard: shard, Shards: sim.plan.shards, InUse: sim.activeShards})
 	sh := &simShard{
 		sim: sim, shard: shard, state: st, skew: sim.randomDuration(20 * time.Millisecond),
 		touched: map[allocator.SKU]bool{}, activeShards: sim.activeShards,
