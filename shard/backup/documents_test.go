@@ -6,7 +6,7 @@ import (
 	"stockade/raftfsm/format/formattest"
 )
 
-// TestDocumentFixtures checks that nodes of other releases understand the JSON documents of this package.
+// TestDocumentFixtures checks that nodes of the previous release understand the JSON documents of this package.
 func TestDocumentFixtures(t *testing.T) {
 	formattest.CheckJSONCompatibility[struct {
 		Request  request

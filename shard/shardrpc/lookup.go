@@ -8,8 +8,8 @@ import (
 )
 
 // This file has one Dispatcher method for each kind of SKU lookup at a shard's leader. All lookups are sent as a
-// SKULookupRequest, because released nodes know only that message. Each method takes at most MaxSKUsPerListOrLookup
-// SKUs, is linearizable, and retries until ctx ends. Its error is an *UnavailableError.
+// SKULookupRequest. Each method takes at most MaxSKUsPerListOrLookup SKUs, is linearizable, and retries until ctx ends.
+// Its error is an *UnavailableError.
 
 // SKUsExist reports for each SKU whether it exists. anchor must be the anchor shard of all the SKUs.
 func (d *Dispatcher) SKUsExist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
@@ -41,15 +41,13 @@ func (d *Dispatcher) PreviewCounts(
 	return response.OnHandAfterCounts, err
 }
 
-// ReadMaxBooked returns the highest book inventory that a count of each SKU may state. The result is empty if the leader
-// runs an earlier release.
+// ReadMaxBooked returns the highest book inventory that a count of each SKU may state.
 func (d *Dispatcher) ReadMaxBooked(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]allocator.Quantity, error) {
 	response, err := d.lookupSKUs(ctx, SKULookupRequest{Shard: anchor, SKUs: skus, WithMaxBooked: true})
 	return response.MaxBooked, err
 }
 
-// PreviewShipments returns the unshipped units of each SKU that one shard sold before the SKU's cutoff. The result is
-// empty if the leader runs an earlier release.
+// PreviewShipments returns the unshipped units of each SKU that one shard sold before the SKU's cutoff.
 func (d *Dispatcher) PreviewShipments(
 	ctx context.Context, shard allocator.ShardID, skus []allocator.SKU, cutoffs []allocator.Millis,
 ) ([]allocator.Quantity, error) {
@@ -73,6 +71,8 @@ func (d *Dispatcher) lookupSKUs(ctx context.Context, request SKULookupRequest) (
 		response, err = n.LookupSKUs(ctx, request)
 		complete := len(response.Exists) == len(request.SKUs) &&
 			(!request.WithShipmentState || len(response.ShipmentStates) == len(request.SKUs)) &&
+			(!request.WithMaxBooked || len(response.MaxBooked) == len(request.SKUs)) &&
+			len(response.UnitsSoldBefore) == len(request.ShipmentCutoffs) &&
 			len(response.OnHandAfterCounts) == len(request.PreviewCounts) &&
 			len(response.Fingerprints) == len(request.IdempotencyKeys)
 		if err == nil && response.Reason == ReasonNone && !complete {

@@ -26,9 +26,6 @@ type testPort struct {
 	resumed      atomic.Pointer[chan struct{}] // see stallWrites
 }
 
-// releasedNode is a node whose port, like that of an older release, closes the connection when it receives a short read.
-type releasedNode struct{ *fakeNode }
-
 func openPort(l net.Listener, node LocalNode) *testPort {
 	self, _ := node.Status(context.Background())
 	mux := http.NewServeMux()
@@ -37,9 +34,6 @@ func openPort(l net.Listener, node LocalNode) *testPort {
 	p.peers = peernet.New(peernet.Config{Cluster: self.ClusterID, Self: string(self.Node), NewestFormat: format.Newest, Log: slog.New(slog.DiscardHandler)})
 	p.metrics = NewMetrics(nil)
 	RegisterPeernetHandlers(p.peers, node, p.metrics, nil)
-	if _, isReleased := node.(releasedNode); isReleased {
-		p.peers.Handle(peernet.KindShortRead, nil)
-	}
 	p.done.Go(func() { _ = p.server.Serve(p) })
 	p.done.Go(p.accept)
 	return p

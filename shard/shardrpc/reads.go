@@ -68,12 +68,8 @@ func (d *Dispatcher) ReadLevels(ctx context.Context, skus []allocator.SKU, withM
 	}
 	all := make([]SKUReadResult, len(skus))
 	all[0] = g.run(ctx)
-	for i, sku := range skus[1:] {
-		result, ok := g.extraSKUResult(i, all[0].MissingShards)
-		if !ok {
-			result = d.ReadBuckets(ctx, sku, false)
-		}
-		all[i+1] = result
+	for i := range skus[1:] {
+		all[i+1] = g.extraSKUResult(i, all[0].MissingShards)
 	}
 	return all
 }
@@ -100,22 +96,17 @@ func (b *bucketRead) run(ctx context.Context) SKUReadResult {
 	}
 }
 
-// extraSKUResult returns the result that run received for element i of the request's ExtraSKUs. It returns false if
-// a node of an older release ignored that SKU.
-func (b *bucketRead) extraSKUResult(i int, missing []allocator.ShardID) (all SKUReadResult, ok bool) {
+// extraSKUResult returns the result that run received for element i of the request's ExtraSKUs.
+func (b *bucketRead) extraSKUResult(i int, missing []allocator.ShardID) (all SKUReadResult) {
 	all.MissingShards = missing
 	for _, a := range b.responses {
-		switch {
-		case a.Report == nil:
-		case i >= len(a.ExtraSKUReports):
-			return all, false
-		default:
+		if a.Report != nil {
 			report := a.ExtraSKUReports[i]
 			report.TransferVector = a.ExtraSKUReports[0].TransferVector
 			all.Cut = append(all.Cut, report)
 		}
 	}
-	return all, true
+	return all
 }
 
 // nodeBatch lists the shards that one request to one node asks for.
@@ -255,8 +246,7 @@ func (d *Dispatcher) ReadBucket(
 }
 
 // ReadBucketsOfShard is like a linearizable ReadBucket for up to MaxSKUsPerBucketsRequest SKUs, which share one Raft
-// barrier. The reports include the metadata, and may omit the same fields as those of ReadLevels. A node before format 4
-// reports only the first SKU.
+// barrier. The reports include the metadata, and may omit the same fields as those of ReadLevels.
 func (d *Dispatcher) ReadBucketsOfShard(
 	ctx context.Context, shard allocator.ShardID, skus []allocator.SKU,
 ) ([]allocator.BucketReport, error) {

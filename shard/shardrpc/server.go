@@ -82,13 +82,12 @@ func (r statusRequest) checkIdentity(self Status) error {
 // no entries.
 type eventsChunk struct {
 	Entries []byte `json:"Entries"`
-	// Continued means that Entries ends at an arbitrary byte, and that the next chunk continues it. Since format 6.
+	// Continued means that Entries ends at an arbitrary byte, and that the next chunk continues it.
 	Continued bool `json:"Continued,omitzero"`
 	EventsResponse
 }
 
-// maxEventsChunkLen is the most bytes of entries that fit one JSON document as base64. Only longer pages are split, so
-// nodes of older releases can read every page that they could read before.
+// maxEventsChunkLen is the most bytes of entries that fit one JSON document as base64.
 const maxEventsChunkLen = (peerhttp.MaxDocumentSize - 1024) / 4 * 3
 
 // sendEventEntries sends a page of entries in as many chunks as it needs. The events of many large carts can exceed

@@ -72,10 +72,10 @@ func decodeShortRead(b []byte) (shortRead, error) {
 // isUrgentShortRead reports whether an encoded request overtakes the others on its connection.
 func isUrgentShortRead(body []byte) bool { return len(body) > 0 && body[0]&flagUrgentRead != 0 }
 
-// callShort is like callHTTP, but sends the read in a frame if the node accepts that.
+// callShort is like callHTTP, but sends the read in a frame if the read and its response fit one.
 func callShort[A any](ctx context.Context, c *Client, requestName string, request any) (response A, err error) {
 	conn := c.peer.CurrentConn()
-	if conn == nil || !conn.PeerHasAnnounced(peernet.KindShortRead) {
+	if conn == nil {
 		return callHTTP[A](ctx, c, requestName, request)
 	}
 	status, document, err := sendShortRead(ctx, conn, requestName, request)

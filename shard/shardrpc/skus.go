@@ -19,7 +19,6 @@ type ListSKUsRequest struct {
 	Limit       int               `json:"Limit"`
 	OnlyBundles bool              `json:"Composed"` // OnlyBundles omits the SKUs that are not bundles.
 
-	// Nodes of earlier releases ignore the following fields.
 	Filter    SKUFilter `json:"Filter,omitzero"`
 	CountOnly bool      `json:"Count,omitzero"` // CountOnly returns the number of matching SKUs instead of their rows.
 	// LimitGroup asks for up to Limit SKUs of a limit group instead, in no particular order. The other conditions do not
@@ -47,7 +46,8 @@ type ListSKUsResponse struct {
 	Reason Reason                 `json:"Reason"`
 	Leader NodeID                 `json:"Leader"`
 
-	// KnowsShortfallFlag distinguishes a shard without shortfalls from a node that does not know FlagShortfall.
+	// KnowsShortfallFlag is true if the filter has FlagShortfall. Only the previous release reads it, and fails the
+	// list without it.
 	KnowsShortfallFlag bool `json:"Shortfalls,omitzero"`
 }
 
@@ -61,12 +61,11 @@ const (
 	FlagSaleNotStarted           // The sale starts in the future.
 	FlagHasSaleEnd               // The sale has an end time.
 	FlagHasPurchaseLimit         // The SKU has a limit per buyer or per reservation.
-	FlagLowStock                 // See allocator.SKUSummary.LowStock. Since format 7.
+	FlagLowStock                 // See allocator.SKUSummary.LowStock.
 
-	// FlagUnfinishedDraw means that the SKU has a draw that ends after SKUFilter.Now. The first release of format 10 does not
-	// know this flag, and finds no such SKU.
+	// FlagUnfinishedDraw means that the SKU has a draw that ends after SKUFilter.Now.
 	FlagUnfinishedDraw
-	// FlagShortfall means that the SKU has a shortfall. See ListSKUsResponse.KnowsShortfallFlag.
+	// FlagShortfall means that the SKU has a shortfall.
 	FlagShortfall
 )
 

@@ -55,7 +55,7 @@ func (c *Client) ReadSplitFilter(ctx context.Context) (SplitFilterResponse, erro
 }
 
 // ReadSplitFilter makes one attempt to read the filter of shard 0 from its leader. A failure does not count as an
-// outage of the shard, because nodes before format 7 have no filter.
+// outage of the shard, because reservations work without the filter.
 func (d *Dispatcher) ReadSplitFilter(ctx context.Context) (filter []byte, ok bool) {
 	id, node, ok := d.dir.Leader(0)
 	if !ok {

@@ -15,9 +15,10 @@ import (
 )
 
 // CheckJSONCompatibility runs ForEachVersionFixture for the JSON documents that nodes send to each other. Each field of
-// D is one document. Every JSON key that any format version has sent must still be accepted. Every field of a document
-// must have an explicit JSON name, so that renaming a Go field cannot change the wire format.
-func CheckJSONCompatibility[D any](t *testing.T, kind string) {
+// D is one document. Every JSON key in a fixture must still be accepted, except for unusedKeys. Those are the paths of
+// keys on which the previous release does not depend, such as "Document.Key". Every field of a document must have an
+// explicit JSON name, so that renaming a Go field cannot change the wire format.
+func CheckJSONCompatibility[D any](t *testing.T, kind string, unusedKeys ...string) {
 	t.Helper()
 	for document := range reflect.TypeFor[D]().Fields() {
 		requireJSONNames(t, document.Type)
@@ -32,11 +33,38 @@ func CheckJSONCompatibility[D any](t *testing.T, kind string) {
 		return b
 	}
 	ForEachVersionFixture(t, kind, write, func(t *testing.T, _ format.Version, b []byte) {
+		var fixture any
+		if err := json.Unmarshal(b, &fixture); err != nil {
+			t.Fatal(err)
+		}
+		for _, path := range unusedKeys {
+			deleteKey(fixture, path)
+		}
+		b, err := json.Marshal(fixture)
+		if err != nil {
+			t.Fatal(err)
+		}
 		var d D
 		if err := json.Unmarshal(b, &d, json.RejectUnknownMembers(true), jsonv1.FormatDurationAsNano(true)); err != nil {
 			t.Error(err)
 		}
 	})
+}
+
+// deleteKey deletes the key at a path from decoded JSON. The path applies to every element of an array.
+func deleteKey(value any, path string) {
+	switch value := value.(type) {
+	case []any:
+		for _, element := range value {
+			deleteKey(element, path)
+		}
+	case map[string]any:
+		if key, rest, isNested := strings.Cut(path, "."); isNested {
+			deleteKey(value[key], rest)
+		} else {
+			delete(value, key)
+		}
+	}
 }
 
 // requireJSONNames reports each exported field in typ, at any depth, that has no JSON name in its tag.

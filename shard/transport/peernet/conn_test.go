@@ -206,7 +206,7 @@ func TestInvalidDataIsLogged(t *testing.T) {
 				t.Errorf("a normal close logged %q, want nothing", log.String())
 			}
 			c := dialTo(t, n, "b")
-			_, err := clientHandshake(c, handshake{format: format.OldestReleased, cluster: testCluster, target: "b", sender: "a"}, time.Now().Add(time.Second))
+			_, err := clientHandshake(c, handshake{format: format.Newest, cluster: testCluster, target: "b", sender: "a"}, time.Now().Add(time.Second))
 			check(t, err)
 			_, err = c.Write(last)
 			check(t, err)

@@ -19,7 +19,7 @@
 //	shard   2 bytes
 //	call    8 bytes  ID chosen by the caller and repeated in the response
 //
-// The first frame can announce the kinds of requests that its sender handles (see announcement.go).
+// The first frame can be an announcement for the previous release (see announcement.go).
 //
 // A message longer than maxFrameBodyLen is sent in fragments, one such message at a time. Short messages are sent
 // between the fragments, so a long message does not delay heartbeats. Long streams such as snapshots use their own

@@ -10,8 +10,7 @@ import (
 // Two processes can have the same node identity, if a data directory was copied or a process still runs on a
 // machine that was given up. The other nodes must not alternate between them, because both would vote and
 // acknowledge entries for the same replica. A node therefore stays with the process that it is connected to, until
-// that connection closes or times out. A random process ID in the handshake distinguishes the processes. Older
-// releases send no process ID, so their duplicates are not detected.
+// that connection closes or times out. A random process ID in the handshake distinguishes the processes.
 
 const (
 	// duplicateExitDelay is how long a process may be rejected as a duplicate before it exits. It is longer than
@@ -32,7 +31,7 @@ func (e *Endpoint) connToOtherProcess(node string, processID uint16) *Conn {
 		return nil
 	}
 	for c := range e.conns {
-		if c.peer == node && c.peerProcessID != 0 && c.peerProcessID != processID && !c.IsClosed() {
+		if c.peer == node && c.peerProcessID != processID && !c.IsClosed() {
 			return c
 		}
 	}

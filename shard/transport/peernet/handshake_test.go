@@ -25,8 +25,11 @@ func TestHandshakeValidation(t *testing.T) {
 			want string
 		}{
 			{handshake{cluster: testCluster, target: "b"}, ""},
-			{handshake{format: format.OldestReleased, cluster: testCluster, target: "b"}, ""},
-			{handshake{format: format.Newest + 1, cluster: testCluster, target: "b"}, "older version"},
+			{handshake{format: format.OldestReleased, cluster: testCluster, target: "b"}, ""}, // a router of the previous release
+			{handshake{format: format.OldestServed, cluster: testCluster, target: "b", sender: "a.1"}, ""},
+			{handshake{format: format.OldestServed - 1, cluster: testCluster, target: "b", sender: "a.1"}, "does not support the format"},
+			{handshake{format: format.OldestServed - 1, purpose: PurposeSnapshot, cluster: testCluster, target: "b", sender: "a.1"}, "does not support the format"},
+			{handshake{format: format.Newest + 1, cluster: testCluster, target: "b"}, "does not support the format"},
 			{handshake{cluster: testCluster, target: "b", sender: "a.1"}, ""},
 			{handshake{cluster: strings.Repeat("b2", clusterIDLen), target: "b"}, "another cluster"},
 			{handshake{cluster: testCluster, target: "c"}, "a different node responds"},
@@ -98,7 +101,7 @@ func TestHandshakeChecksIncarnation(t *testing.T) {
 	e := New(Config{Cluster: testCluster, Self: "b.2", NewestFormat: format.Newest})
 	defer e.Close()
 	for target, want := range map[string]handshakeReply{"b": replyAccepted, "b.2": replyAccepted, "b.1": replyWrongNode, "": replyWrongNode} {
-		if got := e.validateHandshake(nil, handshake{format: format.OldestReleased, cluster: testCluster, target: target}); got != want {
+		if got := e.validateHandshake(nil, handshake{format: format.Newest, cluster: testCluster, target: target}); got != want {
 			t.Errorf("target %q got reply %d, want %d", target, got, want)
 		}
 	}
