@@ -128,7 +128,7 @@ func (n *Node) sendFaultReport() {
 			})
 			defer c.CloseIdleConnections()
 			report := faultReport{n.Cluster().ID, n.cfg.NodeID, *f}
-			_, _ = peerhttp.Call[struct{}](ctx, c, faultReportPath, report) // The peer may be down or run an older version.
+			_, _ = peerhttp.Call[struct{}](ctx, c, faultReportPath, report) // The peer may be down.
 		})
 	}
 	sends.Wait()

@@ -39,7 +39,7 @@ func (w *handoverWait) isOver(leaving clusterconfig.Member, statuses []shardrpc.
 	if state == shardrpc.HandoverRunning || isFirstCheck && isReachable {
 		w.deadline = now.Add(maxHandoverPause)
 	}
-	if state != shardrpc.HandoverUnsupported && now.Before(w.deadline) {
+	if now.Before(w.deadline) {
 		return false
 	}
 	log.Warn("removing a node that has not handed over all its sales history and audit records; data that no other node has is lost",

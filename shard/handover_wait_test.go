@@ -19,10 +19,9 @@ func TestRemovalWaitsForHandover(t *testing.T) {
 		state        shardrpc.HandoverState
 		stops, waits bool
 	}{
-		"done":        {state: shardrpc.HandoverDone},
-		"rolled back": {state: shardrpc.HandoverUnsupported},
-		"stalled":     {state: shardrpc.HandoverStalled, waits: true},
-		"stopped":     {state: shardrpc.HandoverRunning, stops: true, waits: true},
+		"done":    {state: shardrpc.HandoverDone},
+		"stalled": {state: shardrpc.HandoverStalled, waits: true},
+		"stopped": {state: shardrpc.HandoverRunning, stops: true, waits: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {

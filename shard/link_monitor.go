@@ -37,9 +37,7 @@ func (m *linkMonitor) update(peers *Peers, others []shardrpc.Status, log *slog.L
 }
 
 func linkReportOf(paths map[shardrpc.NodeID]shardrpc.PathStats, verdict []shardrpc.NodeID) (report placement.LinkReport) {
-	if paths != nil {
-		report.Paths = make(map[string]placement.Path, len(paths))
-	}
+	report.Paths = make(map[string]placement.Path, len(paths))
 	for peer, stats := range paths {
 		report.Paths[string(peer)] = placement.Path(stats)
 	}

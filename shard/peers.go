@@ -139,8 +139,8 @@ func (p *Peers) disconnectedSince() map[shardrpc.NodeID]time.Time {
 	return all
 }
 
-// pathStats returns the measurements of the network path to each peer. It never returns nil, which stands for an older
-// release. p may be nil.
+// pathStats returns the measurements of the network path to each peer. p may be nil. The result is never nil,
+// because the previous release takes a node without paths for one that cannot measure them.
 func (p *Peers) pathStats() map[shardrpc.NodeID]shardrpc.PathStats {
 	all := make(map[shardrpc.NodeID]shardrpc.PathStats)
 	if p == nil {

@@ -18,7 +18,7 @@ type reachability struct {
 }
 
 // update records one poll. connected contains the connected peers of each node. A list is nil if the node did not
-// respond, or runs an older version that does not report its peers.
+// respond.
 func (r *reachability) update(connected map[shardrpc.NodeID][]shardrpc.NodeID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

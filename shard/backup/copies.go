@@ -126,8 +126,7 @@ func (s *Service) freezeCopies(ctx context.Context, shard allocator.ShardID) []*
 	return slices.DeleteFunc(copies, func(c *frozenCopy) bool { return c == nil })
 }
 
-// freezeCopy makes one node freeze its copy of a shard. It returns nil if that fails. A release before format 10 rejects
-// the request.
+// freezeCopy makes one node freeze its copy of a shard. It returns nil if that fails.
 func (s *Service) freezeCopy(ctx context.Context, node shardrpc.NodeID, shard allocator.ShardID) *frozenCopy {
 	sess, err := s.connect(ctx, node, shard)
 	if err != nil {

@@ -160,8 +160,8 @@ type restoreRun struct {
 	leaderSessions []*session // Indexed by shard.
 	nodeSessions   map[shardrpc.NodeID]*session
 
-	verifiedTotals *raftfsm.BackupTotals   // Nil unless this attempt has verified the backup's contents.
-	reportedTotals []*raftfsm.BackupTotals // Indexed by shard. An entry is nil if the leader runs an older release.
+	verifiedTotals *raftfsm.BackupTotals  // Nil unless this attempt has verified the backup's contents.
+	reportedTotals []raftfsm.BackupTotals // Indexed by shard.
 }
 
 func (r *restoreRun) closeSessions() {
@@ -206,12 +206,8 @@ func (r *restoreRun) run() error {
 // needsVerification reports whether this attempt must verify the backup's contents. If a shard has loaded the backup,
 // an earlier attempt has verified them.
 func (r *restoreRun) needsVerification(states []raftfsm.RestoreState) bool {
-	plan := chooseRestorePlan(states)
-	if slices.Contains(r.reportedTotals, nil) {
-		return plan != planReject // Only the verification can provide the totals.
-	}
 	hasLoadedBackup := func(s raftfsm.RestoreState) bool { return s.SnapshotLoaded && s.BackupID == r.header.BackupID }
-	return plan == planLoad && !slices.ContainsFunc(states, hasLoadedBackup)
+	return chooseRestorePlan(states) == planLoad && !slices.ContainsFunc(states, hasLoadedBackup)
 }
 
 // verifyContents decodes and checks every shard of the backup. It first makes the shards drop the states that an
@@ -243,9 +239,7 @@ func (r *restoreRun) totals() (sum raftfsm.BackupTotals) {
 		return *r.verifiedTotals
 	}
 	for _, shard := range r.reportedTotals {
-		if shard != nil {
-			sum.Add(*shard)
-		}
+		sum.Add(shard)
 	}
 	return sum
 }
@@ -253,7 +247,7 @@ func (r *restoreRun) totals() (sum raftfsm.BackupTotals) {
 // openSessions connects to all leaders and all nodes. It returns the restore state of each shard, which shows how
 // far an earlier attempt got.
 func (r *restoreRun) openSessions() (states []raftfsm.RestoreState, err error) {
-	r.reportedTotals = make([]*raftfsm.BackupTotals, len(r.header.Shards))
+	r.reportedTotals = make([]raftfsm.BackupTotals, len(r.header.Shards))
 	for shard := range r.header.Shards {
 		sess, resp, err := r.service.openLeaderSession(r.ctx, allocator.ShardID(shard), request{Op: opGetRestoreState})
 		if err != nil {

@@ -138,7 +138,7 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 		if err != nil {
 			return err
 		}
-		if err := r.FSM.ReadContext(ctx, func(state *ledger.State) { resp.Totals = new(raftfsm.TotalsOf(state)) }); err != nil {
+		if err := r.FSM.ReadContext(ctx, func(state *ledger.State) { resp.Totals = raftfsm.TotalsOf(state) }); err != nil {
 			return err
 		}
 		if err := sess.send(resp); err != nil {

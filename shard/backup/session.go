@@ -71,8 +71,8 @@ type response struct {
 	SplitTo           int                     `json:"SplitTo,omitempty"` // For opFreeze: the number of active shards after a partial split.
 	RestoreState      raftfsm.RestoreState    `json:"Restore"`           // For the operations of a restore.
 	Cluster           []byte                  `json:"Cluster"`           // For opSetHashSecret: the new configuration.
-	// Totals describes the shard's state, for the operations of a restore. Releases before format 8 omit it.
-	Totals *raftfsm.BackupTotals `json:"Totals,omitempty"`
+	// Totals describes the shard's state, for the operations of a restore.
+	Totals raftfsm.BackupTotals `json:"Totals"`
 	// Copy describes the frozen state, for opFreezeCopy.
 	Copy *CopyInfo `json:"Copy,omitempty"`
 }

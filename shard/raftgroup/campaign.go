@@ -23,8 +23,8 @@ import (
 // after the loss, so a preferred candidate that cannot win delays the election, but never prevents it.
 
 const (
-	// A campaign ends campaignHeartbeatTimeouts and one election timeout after the last contact. A voter that relies on
-	// Raft's own timer, as older releases do, needs up to three heartbeat timeouts to notice the loss.
+	// A campaign ends campaignHeartbeatTimeouts and one election timeout after the last contact. That leaves time for a
+	// voter that had a later contact, or that is slow to notice the loss.
 	campaignHeartbeatTimeouts = 3
 	// minSupportPercent is the shortest time for which a candidate stands back, in percent of the heartbeat timeout. The
 	// last heartbeats of an idle leader can reach its followers that far apart.

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -172,40 +171,6 @@ func TestFirstChoiceThatCannotWin(t *testing.T) {
 			})
 		})
 	}
-}
-
-// TestOneElectionBesidePlainLibrary replaces a follower with the library alone, which elects as older releases do.
-func TestOneElectionBesidePlainLibrary(t *testing.T) {
-	for rank := range 2 {
-		simtime.Test(t, func(t *testing.T) {
-			r := startFailoverRig(t, 3)
-			plain, other := restartAsPlainLibrary(t, r.followers[rank]), r.followers[1-rank].raft
-			time.Sleep(time.Second + r.fractionOfSecond())
-			r.freeze(r.leader)
-			eventually(t, "both followers have noticed the loss", func() bool {
-				lost := r.leader.cfg.Self
-				return observeReplica(plain).leaderID != lost && observeReplica(other).leaderID != lost
-			})
-			time.Sleep(10 * time.Millisecond)
-			if got := observeReplica(plain); got.leaderID == "" || got.term != r.term+1 {
-				t.Errorf("five round trips later, the replica of rank %d is %+v, want a leader in term %d", rank, got, r.term+1)
-			}
-		})
-	}
-}
-
-func restartAsPlainLibrary(t *testing.T, s *testReplica) *raft.Raft {
-	s.stop(t)
-	synctest.Wait()
-	transport := s.cfg.Net.NewTransport(0, make(chan raft.RPC), nil)
-	go transport.Run() // It returns when the transport is closed.
-	plain, err := raft.NewRaft(s.raftConfig(nil), new(raft.MockFSM), s.logStore, s.logStore.Votes(), s.snapshots, transport)
-	must(t, err)
-	t.Cleanup(func() {
-		must(t, transport.Close())
-		must(t, plain.Shutdown().Error())
-	})
-	return plain
 }
 
 // TestNewLeaderSurvivesSlowFirstResponses covers round trips that exceed the lease from the start of a term.

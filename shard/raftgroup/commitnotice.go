@@ -19,8 +19,7 @@ const commitNoticeDelay = 10 * time.Millisecond
 //
 // A commit notice is the same request that Raft sends at its CommitTimeout: an AppendEntries request without entries.
 // It names the last entry that the follower acknowledged in this term, so the follower verifies that its log matches
-// the leader's. It causes no disk write, and every release understands it. A lost notice is not retried, because the
-// CommitTimeout still applies.
+// the leader's. It causes no disk write. A lost notice is not retried, because the CommitTimeout still applies.
 //
 // Notices are sent by the goroutines of timers. These end with their request, at the latest when the transport is
 // closed, and start no further timer once the leader's term has ended.

@@ -33,8 +33,7 @@ type Meta struct {
 	// PeerAddr is the address of the peer port. It is empty for a router.
 	PeerAddr string `json:"p,omitempty"`
 
-	// These fields are set only for a router, because nodes report them over the peer port. Routers of releases before
-	// format 6 do not set them.
+	// These fields are set only for a router, because nodes report them over the peer port.
 	DataAddr  string `json:"h,omitempty"`
 	AdminAddr string `json:"o,omitempty"`
 	Version   string `json:"v,omitempty"`

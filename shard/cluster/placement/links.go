@@ -27,8 +27,6 @@ const (
 	poorLinkHold = time.Minute
 	// peerVerdictHold is how long the verdict of another node applies. It spans a few polls, because some of them fail.
 	peerVerdictHold = 15 * time.Second
-	// olderReleaseHold is how long a node with an older release counts as present after its last response.
-	olderReleaseHold = time.Minute
 )
 
 // Path holds the recent measurements of the connection between two nodes.
@@ -62,7 +60,7 @@ func (p Path) isMuchBetterThan(sum Path) bool {
 
 // LinkReport is what one node reports about the network.
 type LinkReport struct {
-	// Paths holds the node's measurements, by peer. It is nil if the node's release does not measure paths.
+	// Paths holds the node's measurements, by peer.
 	Paths map[string]Path
 	// Verdict is the node's LinkState.Verdict.
 	Verdict []string
@@ -76,24 +74,11 @@ type LinkState struct {
 	lastSuspects []string             // The nodes that the previous poll showed to have a poor link.
 	poorUntil    map[string]time.Time // The verdict of this node.
 	namedUntil   map[string]time.Time // The verdicts of all nodes, so that two leaders do not disagree.
-
-	suspendedUntil time.Time // No link is poor before this time.
 }
 
 // Next returns the state after another poll. reports has an element for this node, and for each node that responded.
 // Two consecutive polls must agree before a link becomes poor.
-//
-// No link is poor while a node runs a release that does not measure paths. That node would return leadership to a node
-// that has just given it up.
 func (s LinkState) Next(now time.Time, reports map[string]LinkReport) LinkState {
-	for _, report := range reports {
-		if report.Paths == nil {
-			return LinkState{suspendedUntil: now.Add(olderReleaseHold)}
-		}
-	}
-	if now.Before(s.suspendedUntil) {
-		return s
-	}
 	next := LinkState{poorUntil: withoutExpired(s.poorUntil, now), namedUntil: withoutExpired(s.namedUntil, now)}
 	for _, report := range reports {
 		for _, node := range report.Verdict {

@@ -147,17 +147,6 @@ func TestAllLinksBecomePoorAndRecoverTogether(t *testing.T) {
 	p.expect("", pollInterval, pathsOfA(goodPath))
 }
 
-func TestNoLinkIsPoorBesideOlderRelease(t *testing.T) {
-	mixed := pathsOfA(lossyPath)
-	mixed["c"] = LinkReport{}
-	p := linkPoller{t: t}
-	p.expect("", pollInterval, pathsOfA(lossyPath))
-	p.expect("a", pollInterval, pathsOfA(lossyPath))
-	p.expect("", olderReleaseHold, mixed)
-	p.expect("", olderReleaseHold, withoutNodes(mixed, "c"))
-	p.expect("a", pollInterval, pathsOfA(lossyPath))
-}
-
 // TestVerdictOfPeerAppliesButIsNotRepeated checks that two nodes cannot keep each other's verdicts alive.
 func TestVerdictOfPeerAppliesButIsNotRepeated(t *testing.T) {
 	named := pathsOfA(goodPath)

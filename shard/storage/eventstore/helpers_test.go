@@ -66,10 +66,10 @@ func hideSecret(entries []byte) []byte {
 // testNode is a running Store. Tests that use it run in virtual time.
 type testNode struct {
 	*Store
-	t     testing.TB
-	skip  atomic.Int64 // Added to the time.
-	stop  func()
-	older atomic.Bool // The cluster uses format 6.
+	t           testing.TB
+	skip        atomic.Int64 // Added to the time.
+	stop        func()
+	hasOldRules atomic.Bool // The shard replays a log of format 6.
 
 	snapshotBytes atomic.Int64
 }
@@ -116,7 +116,7 @@ func (n *testNode) openWithBuffer(dir string, next, replayUntil uint64, buffer *
 	r.History = n.NewHistory(HistoryConfig{
 		Dir:         dir,
 		Buffer:      r.buffer,
-		Enabled:     func() bool { return !n.older.Load() },
+		Enabled:     func() bool { return !n.hasOldRules.Load() },
 		ReplayUntil: max(replayUntil, next-1),
 		Log:         n.cfg.Log,
 	})

@@ -13,7 +13,7 @@ import (
 	"stockade/raftfsm/events"
 )
 
-// ErrNotWriting means that a history stores no events now. It is closed or turned off, its shard uses an older format,
+// ErrNotWriting means that a history stores no events now. It is closed or turned off, its shard still has old rules,
 // or the disk is low on space.
 var ErrNotWriting = errors.New("the event history is not being written")
 
@@ -21,7 +21,7 @@ var ErrNotWriting = errors.New("the event history is not being written")
 type HistoryConfig struct {
 	Dir    string      // The directory of the files. The first write creates it, but not its parent.
 	Buffer *events.Log // The source of new events.
-	// Enabled reports whether the shard's format allows a history. It must not wait for the state machine.
+	// Enabled reports whether the shard's rules allow a history. It must not wait for the state machine.
 	Enabled func() bool
 	// ReplayUntil is the last index of the Raft log or snapshot at startup. Up to this index, Buffer.Add waits for the
 	// history, because a replay is faster than any disk. Stored events after this index are discarded.

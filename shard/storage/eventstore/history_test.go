@@ -112,10 +112,10 @@ func TestEntriesAfterEndOfLogAreDiscarded(t *testing.T) {
 	}
 }
 
-func TestOlderFormatWritesNothing(t *testing.T) {
+func TestNothingIsWrittenUnderOldRules(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, newDisk(1), testLimits), filepath.Join(t.TempDir(), "events")
-		n.older.Store(true)
+		n.hasOldRules.Store(true)
 		r := n.open(dir, 1, 0)
 		r.apply(300)
 		must(t, r.Sync())
@@ -126,7 +126,7 @@ func TestOlderFormatWritesNothing(t *testing.T) {
 		first := r.buffer.Retained().First
 		r.expectHoles()
 		r.expectMissing(1, true, first)
-		n.older.Store(false)
+		n.hasOldRules.Store(false)
 		r.apply(600)
 		r.expectEntries(first, 600)
 	})

@@ -147,8 +147,8 @@ func writeMetaChecksum(snapshot string) error {
 	return atomicfile.WriteFile(filepath.Join(snapshot, metaChecksumFile), metaChecksum(meta))
 }
 
-// checkMeta returns an error if a snapshot's metadata is damaged. It accepts a missing checksum, because earlier
-// releases wrote none, and a crash can occur before the checksum is written.
+// checkMeta returns an error if a snapshot's metadata is damaged. It accepts a missing checksum, because old
+// snapshots have none, and a crash can occur before the checksum is written.
 func checkMeta(snapshot string) error {
 	data, err := atomicfile.ReadFile(filepath.Join(snapshot, metaFile))
 	if err != nil {

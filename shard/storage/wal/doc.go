@@ -28,7 +28,7 @@
 // The first frame of a segment lists all live segments and repeats the bounds of all replicas. The live entries of
 // a mostly unused segment are copied to the active segment. The old segment is reused after the first frame of a
 // later segment has omitted it. Once the first frame of a segment is durable, the previous segment gets an end mark after
-// its last frame: the text "end mark" and the position of its end (8 bytes). Releases before format 10 write no such mark.
+// its last frame: the text "end mark" and the position of its end (8 bytes). Segments from before format 10 have no such mark.
 //
 // A write starts only after the previous write was fsynced, so a crash can tear only the last frame. That frame was
 // never acknowledged, and is dropped. The position field distinguishes current frames from those of a file's
