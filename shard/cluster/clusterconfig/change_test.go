@@ -154,13 +154,6 @@ func TestPinnedLeader(t *testing.T) {
 	if len(c.PinnedShards) > 0 {
 		t.Errorf("after the node's removal, the pinned shards are %v, want none", c.PinnedShards)
 	}
-
-	c.Format = format.Version5
-	second := c.Hosts[0][1]
-	apply(Change{Op: SetPreferredLeader, Node: shardrpc.NodeID(second)})
-	if c.Hosts[0][0] != second || len(c.PinnedShards) > 0 {
-		t.Errorf("in format 5, the hosts are %v and the pinned shards %v, want %s first and no pin", c.Hosts[0], c.PinnedShards, second)
-	}
 }
 
 func TestMinLogTimeNeverDecreases(t *testing.T) {

@@ -58,7 +58,6 @@ type identity struct {
 	NodeID      shardrpc.NodeID `json:"node_id"`
 	Incarnation string          `json:"incarnation"`
 	Shards      int             `json:"shards"`
-	LogStore    string          `json:"log_store,omitempty"` // Used only by format 1.
 	Created     time.Time       `json:"created"`
 }
 

@@ -188,7 +188,7 @@ func TestDamagedIdentity(t *testing.T) {
 // stock.
 func TestDataDirBeforeTheFirstRelease(t *testing.T) {
 	dir := t.TempDir()
-	if err := writeJSON(filepath.Join(dir, nodeFile), identity{Format: 1, NodeID: "n1", Shards: 4, Incarnation: newIncarnation(), LogStore: "wal"}); err != nil {
+	if err := writeJSON(filepath.Join(dir, nodeFile), identity{Format: 1, NodeID: "n1", Shards: 4, Incarnation: newIncarnation()}); err != nil {
 		t.Fatal(err)
 	}
 	assertDirRejected(t, dir, wantIdentity(), "nothing was changed", "945f4d1")

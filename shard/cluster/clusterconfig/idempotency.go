@@ -9,7 +9,7 @@ import (
 
 // A request for a change can be delayed for a long time, for example in the socket buffer of a frozen node. It must
 // not undo a change that was made in the meantime. This file has the two protections that the cluster configuration
-// offers from format 6 on: idempotency keys, and the version of the sales state.
+// offers: idempotency keys, and the version of the sales state.
 
 const (
 	// MaxRequestIDs is how many changes with an idempotency key the cluster configuration retains.

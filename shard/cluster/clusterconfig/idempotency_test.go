@@ -9,9 +9,9 @@ import (
 	"stockade/shard/cluster/placement"
 )
 
-func clusterOfFormat(version format.Version) *Cluster {
+func threeNodeCluster() *Cluster {
 	return &Cluster{
-		Format: version, Shards: 1, Replicas: 3, Hosts: placement.Table{{"a", "b", "c"}},
+		Format: format.Newest, Shards: 1, Replicas: 3, Hosts: placement.Table{{"a", "b", "c"}},
 		Members: []Member{newMember("a"), newMember("b"), newMember("c")},
 	}
 }
@@ -61,15 +61,9 @@ func TestDelayedChangeIsRejected(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			_, err := mustChange(t, clusterOfFormat(format.Version6), c.applied...).ApplyChange(c.delayed)
+			_, err := mustChange(t, threeNodeCluster(), c.applied...).ApplyChange(c.delayed)
 			if rejection, ok := errors.AsType[*RejectedError](err); !ok || rejection.SalesVersionMismatch != c.wantOutdated {
 				t.Errorf("expected a rejection with Outdated %t, got %#v", c.wantOutdated, err)
-			}
-
-			// Older leaders would drop the new fields, so format 5 must not use them.
-			old := mustChange(t, clusterOfFormat(format.Version5), append(c.applied, c.delayed)...)
-			if old.RecentChangeRequestIDs != nil || old.Sales.StopResumeRequestCount != 0 {
-				t.Errorf("expected no recorded requests in format 5, got %s", old.Encode())
 			}
 		})
 	}
@@ -77,7 +71,7 @@ func TestDelayedChangeIsRejected(t *testing.T) {
 
 func TestRetryChangesNothing(t *testing.T) {
 	for _, change := range []Change{{Op: StopOrResumeSales, StopSales: true, IfSalesVersion: 1, IdempotencyKey: "key"}, {Op: SetPreferredLeader, IdempotencyKey: "key"}} {
-		once := mustChange(t, clusterOfFormat(format.Version6), change)
+		once := mustChange(t, threeNodeCluster(), change)
 		if twice := mustChange(t, once, change); twice != once {
 			t.Errorf("expected a retry of %s to change nothing, got %s", change.Op, twice.Encode())
 		}
@@ -87,13 +81,13 @@ func TestRetryChangesNothing(t *testing.T) {
 func TestKeyOfDifferentChangeIsIndependent(t *testing.T) {
 	resume := Change{Op: StopOrResumeSales, IdempotencyKey: "key"}
 	stop := Change{Op: StopOrResumeSales, StopSales: true, IdempotencyKey: "key"}
-	if c := mustChange(t, clusterOfFormat(format.Version6), resume, stop); !c.Sales.Generation.Stopped() {
+	if c := mustChange(t, threeNodeCluster(), resume, stop); !c.Sales.Generation.Stopped() {
 		t.Error("expected sales to be stopped, but they are running")
 	}
 }
 
 func TestRetainedRequestsAreBounded(t *testing.T) {
-	c := clusterOfFormat(format.Version6)
+	c := threeNodeCluster()
 	request := func(i int) *Change { return &Change{Op: StopOrResumeSales, IdempotencyKey: strconv.Itoa(i)} }
 	for i := range MaxRequestIDs + 1 {
 		c = mustChange(t, c, *request(i))

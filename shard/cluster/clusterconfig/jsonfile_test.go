@@ -41,7 +41,7 @@ func TestChecksumDetectsBitFlips(t *testing.T) {
 	}
 }
 
-// TestFieldsOfLaterVersionsAreSkipped checks that unknown fields are ignored, which a rollback to an older version
+// TestFieldsOfLaterVersionsAreSkipped checks that unknown fields are ignored, which a rollback to the previous release
 // needs.
 func TestFieldsOfLaterVersionsAreSkipped(t *testing.T) {
 	path := filepath.Join(t.TempDir(), clusterFile)

@@ -12,24 +12,22 @@ import (
 
 func TestSplitToNumber(t *testing.T) {
 	for _, row := range []struct {
-		format     format.Version
 		splits     []int // All but the last succeed.
 		wantActive int
 		wantError  string
 	}{
-		{format.Version9, []int{0}, 6, ""},
-		{format.Version9, []int{6}, 6, ""},
-		{format.Version9, []int{2}, 1, "needs format 10"},
-		{format.Version10, []int{2}, 2, ""},
-		{format.Version10, []int{2, 2}, 2, ""},
-		{format.Version10, []int{6, 0}, 6, ""},
-		{format.Version10, []int{1}, 1, "choose a number from 2 to 6"},
-		{format.Version10, []int{7}, 1, "choose a number from 2 to 6"},
-		{format.Version10, []int{2, 0}, 2, "already split to 2 of its 6 shards"},
-		{format.Version10, []int{2, 3}, 2, "already split to 2 of its 6 shards"},
-		{format.Version10, []int{0, 2}, 6, "already split to 6 of its 6 shards"},
+		{[]int{0}, 6, ""},
+		{[]int{6}, 6, ""},
+		{[]int{2}, 2, ""},
+		{[]int{2, 2}, 2, ""},
+		{[]int{6, 0}, 6, ""},
+		{[]int{1}, 1, "choose a number from 2 to 6"},
+		{[]int{7}, 1, "choose a number from 2 to 6"},
+		{[]int{2, 0}, 2, "already split to 2 of its 6 shards"},
+		{[]int{2, 3}, 2, "already split to 2 of its 6 shards"},
+		{[]int{0, 2}, 6, "already split to 6 of its 6 shards"},
 	} {
-		c := newCluster(Config{Shards: 6, InUse: 1, NewestFormat: row.format}, []Member{newMember("a")})
+		c := newCluster(Config{Shards: 6, InUse: 1, NewestFormat: format.Newest}, []Member{newMember("a")})
 		gotError := ""
 		for _, to := range row.splits {
 			if next, err := c.ApplyChange(Change{Op: Split, SplitTo: to}); err != nil {
@@ -39,11 +37,11 @@ func TestSplitToNumber(t *testing.T) {
 			}
 		}
 		if c.ActiveShards() != row.wantActive || (gotError == "") != (row.wantError == "") || !strings.Contains(gotError, row.wantError) {
-			t.Errorf("splits to %v in format %d gave %d active shards and the error %q, want %d and %q",
-				row.splits, row.format, c.ActiveShards(), gotError, row.wantActive, row.wantError)
+			t.Errorf("splits to %v gave %d active shards and the error %q, want %d and %q",
+				row.splits, c.ActiveShards(), gotError, row.wantActive, row.wantError)
 		}
 		if c.SplitTo == c.Shards {
-			t.Errorf("splits to %v stored the number of all shards, which older releases would drop", row.splits)
+			t.Errorf("splits to %v stored the number of all shards, want 0", row.splits)
 		}
 	}
 }
