@@ -62,7 +62,7 @@ func TestAlertsAreComplete(t *testing.T) {
 			quiet[a.Name] = quiet[a.Name] || len(a.Expected) == 0
 		}
 	}
-	pages := map[string]bool{"StockadeFollowerStuck.md": true} // The rules of two releases link to it.
+	pages := make(map[string]bool)
 	for _, g := range readRules(t, "alerts.yml").Groups {
 		for _, r := range g.Rules {
 			page := filepath.Join("../..", r.Annotations["runbook"])

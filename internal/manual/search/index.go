@@ -106,7 +106,7 @@ func termFrequencies(e entry, text []string, averageLength float64, cache termCa
 func pageWeight(name string) float64 {
 	folder, _, _ := strings.Cut(path.Dir(name), "/")
 	switch {
-	case name == "CHANGELOG.md", name == "README.md", folder == "upgrades":
+	case name == "CHANGELOG.md", name == "README.md":
 		return 0.5
 	case folder == "router", folder == "examples":
 		return 0.7
