@@ -53,7 +53,8 @@ func TestGuideBlocksAreRun(t *testing.T) {
 	for name, page := range renderedGuides(t) {
 		var tested []string
 		for test, languages := range blockTests {
-			if strings.Contains(files[test], name+`"`) {
+			// A test quotes the page's path, or passes its name to the shell function manual_commands.
+			if strings.Contains(files[test], name+`"`) || strings.Contains(files[test], "manual_commands "+path.Base(name)+" ") {
 				tested = append(tested, languages...)
 			}
 		}
