@@ -14,10 +14,10 @@ import (
 const (
 	// dropOptionalPartsSQL leaves the tables as the first release created them.
 	dropOptionalPartsSQL = `DROP TABLE stockade_movements, stockade_preorders;
-		ALTER TABLE stockade_lines DROP shipped, DROP returned, DROP unshipped CASCADE;
+		ALTER TABLE stockade_lines DROP shipped, DROP returned, DROP unshipped;
 		ALTER TABLE stockade_reservations DROP updated_at, DROP lost_at;
 		ALTER TABLE stockade_skus DROP deleted_at`
-	dropUnshippedSQL = `ALTER TABLE stockade_lines DROP unshipped CASCADE`
+	dropUnshippedSQL = `ALTER TABLE stockade_lines DROP unshipped`
 
 	// beginDumpSQL takes the locks that pg_dump holds for its whole run.
 	beginDumpSQL = `BEGIN; LOCK stockade_lines, stockade_reservations, stockade_skus, stockade_position IN ACCESS SHARE MODE`

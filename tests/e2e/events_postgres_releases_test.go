@@ -39,6 +39,7 @@ func TestPostgresSurvivesRollback(t *testing.T) {
 	waitForStandby(t, current)
 	released.Kill(t)
 	sellAndExport("after the upgrade")
+	noError(t, db.compareText(t.Context(), `SELECT count(*)::text FROM pg_trigger WHERE NOT tgisinternal`, "0"))
 }
 
 // waitForStandby waits until an exporter logs that another one is active.

@@ -247,7 +247,7 @@ func checkTablesOfEarlierRelease(t *testing.T, db *postgres) {
 	ownerURL := db.urlFor("postgres", "first_release")
 	openTables(t, ownerURL, new(fakeCluster)).Close()
 	db.exec(t, "first_release", `DROP TABLE stockade_movements, stockade_preorders;
-		ALTER TABLE stockade_lines DROP shipped, DROP returned, DROP unshipped CASCADE;
+		ALTER TABLE stockade_lines DROP shipped, DROP returned, DROP unshipped;
 		ALTER TABLE stockade_reservations DROP updated_at, DROP lost_at;
 		ALTER TABLE stockade_skus DROP deleted_at;
 		REVOKE CREATE ON SCHEMA public FROM PUBLIC;

@@ -15,7 +15,7 @@ import (
 	"stockade/router/api"
 )
 
-// exporterLockKey is the key of the advisory lock that all releases use.
+// exporterLockKey is the key of the advisory lock that exporters take. It must not change between releases.
 const exporterLockKey = `hashtext('stockade events'), hashtext('public')`
 
 // TestPostgresTakeover lets several exporters compete for the same tables.
@@ -28,7 +28,7 @@ func TestPostgresTakeover(t *testing.T) {
 		"stale_writer":   checkStaleWriter,
 		"newcomer":       checkNewcomerWaits,
 		"renewal":        checkLeaseRenewal,
-		"session_lock":   checkSessionLock,
+		"held_lock":      checkHeldLock,
 		"frozen_halfway": checkFrozenHalfway,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -126,10 +126,10 @@ func openSession(t *testing.T, url, sql string) *pgx.Conn {
 	return conn
 }
 
-// checkSessionLock takes the lock between two transactions, as an exporter before format 8 does.
-func checkSessionLock(t *testing.T, url string) {
+// checkHeldLock lets another session take the lock between two transactions of the exporter.
+func checkHeldLock(t *testing.T, url string) {
 	w := openTables(t, url, new(fakeCluster))
-	released := openSession(t, url, `SELECT pg_advisory_lock(`+exporterLockKey+`)`)
+	holder := openSession(t, url, `SELECT pg_advisory_lock(`+exporterLockKey+`)`)
 	if _, err := w.Write(t.Context(), []api.Event{saleEvent("r", 1000)}, cursorAt(1, 1)); err == nil {
 		t.Error("the exporter wrote without the lock, want an error")
 	}
@@ -144,7 +144,7 @@ func checkSessionLock(t *testing.T, url string) {
 		}
 		return nil
 	})
-	released.Close(t.Context())
+	holder.Close(t.Context())
 	w.restart()
 	w.expect("after the takeover", salesQuery, "")
 }

@@ -21,7 +21,7 @@ func packingQueryOfManual(t *testing.T) string {
 	return `SELECT concat_ws(' ', reservation, units) FROM (` + strings.TrimRight(queries[at], ";\n") + `) AS packing`
 }
 
-// checkUnshippedUnits follows orders of three units through an upgrade of the tables and of the format.
+// checkUnshippedUnits follows orders of three units through an upgrade of the tables. The first event has no such figure.
 func checkUnshippedUnits(t *testing.T, db *postgres) {
 	const column = `SELECT reservation || ' ' || coalesce(unshipped::text, 'null') FROM stockade_lines`
 	packingList := packingQueryOfManual(t)
@@ -42,7 +42,7 @@ func checkUnshippedUnits(t *testing.T, db *postgres) {
 	db.exec(t, "postgres", `CREATE DATABASE packing`)
 	w := openTables(t, db.urlFor("postgres", "packing"), new(fakeCluster))
 	w.write("c", preorder("old", nil))
-	db.exec(t, "packing", `ALTER TABLE stockade_lines DROP unshipped CASCADE`)
+	db.exec(t, "packing", `ALTER TABLE stockade_lines DROP unshipped`)
 	w.restart()
 	waiting := preorder("waiting", linesOf(3))
 	waiting.Data.Reservation.ReadyAt = 0
@@ -65,19 +65,12 @@ func checkUnshippedUnits(t *testing.T, db *postgres) {
 	w.write("c", snapshot, late(api.EventShippedLate, api.Receipt{ID: "owed", Lines: linesOf(1)}))
 	w.expect("after a snapshot, and a shipment without totals", column, "done 0, old 3, owed null, waiting 3")
 
-	// A released exporter takes over, and records that a whole order has shipped.
-	db.exec(t, "packing", `INSERT INTO stockade_lines (reservation, sku, quantity, shipped, returned)
-		SELECT reservation, sku, 3, 3, 0 FROM stockade_lines WHERE reservation = 'old'
-		ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity, shipped = excluded.shipped, returned = excluded.returned`)
-	w.expect("after a released exporter's update", column, "done 0, old null, owed null, waiting 3")
-	w.expect("after a released exporter's update", packingList, "")
-
 	// A return of a shipped unit changes the row, but not its unshipped units.
 	shipment := api.Receipt{ID: "old", Lines: linesOf(1), Shipped: linesOf(2), Unshipped: linesOf(1)}
 	refund := api.Receipt{ID: "old", Lines: linesOf(1), Shipped: linesOf(2), Returned: linesOf(1), Unshipped: linesOf(1)}
 	w.write("c", late(api.EventShipmentCanceled, shipment))
 	w.write("c", late(api.EventReturnedLate, refund))
-	w.expect("after the current exporter's return", column, "done 0, old 1, owed null, waiting 3")
+	w.expect("after the return of a shipped unit", column, "done 0, old 1, owed null, waiting 3")
 
 	// An order that never waited for stock has no row in stockade_preorders.
 	inStock := orderOf("in-stock", api.StatusConfirmed, 1000)

@@ -52,8 +52,7 @@ func (*replacedCluster) stream(ctx context.Context, after string) iter.Seq2[api.
 		if after == "" {
 			yield(api.Event{Cursor: oldPosition}, nil)
 		}
-		problem := &api.Problem{Code: string(client.EventsCompacted), RecoveryCursor: newRecovery}
-		yield(api.Event{}, &client.Error{Problem: problem, Final: true})
+		yield(api.Event{}, gapError(newRecovery))
 	}
 }
 

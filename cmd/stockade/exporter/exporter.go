@@ -93,7 +93,7 @@ type Exporter struct {
 
 	metrics metrics
 	lag     lagTracker
-	lastGap string // A cursor that identifies the last gap.
+	lastGap string // The recovery cursor of the last gap.
 }
 
 // Run exports events until ctx is done, and then returns nil. It returns an error only if the destination
@@ -136,10 +136,11 @@ func (w *Exporter) openAndExport(ctx context.Context) (progressed bool, err erro
 		if !progressed && after == w.InitialCursor && after != "" && errors.Is(err, client.Code("invalid-request")) {
 			return false, fmt.Errorf("%w: %w", errInvalidInitialCursor, err)
 		}
-		if !errors.Is(err, client.EventsCompacted) || after == client.Present {
+		gap, isRejection := errors.AsType[*client.Error](err)
+		if !isRejection || !errors.Is(gap, client.EventsCompacted) || after == client.Present {
 			return progressed, err
 		}
-		recovery := recoveryCursorOf(err)
+		recovery := gap.Problem.RecoveryCursor
 		if err := w.checkClusterChange(ctx, position, recovery); err != nil {
 			return progressed, err
 		}
@@ -147,25 +148,17 @@ func (w *Exporter) openAndExport(ctx context.Context) (progressed bool, err erro
 	}
 }
 
-// recoveryCursorOf returns the cursor with which the cluster offers to continue after a gap, or an empty string.
-func recoveryCursorOf(err error) string {
-	if rejection, ok := errors.AsType[*client.Error](err); ok {
-		return rejection.Problem.RecoveryCursor
-	}
-	return ""
-}
-
 // recordGap reports that the stream which started at after has ended at a gap. It returns the cursor at which the
 // export continues. The destination stores that cursor with the next write. Until then, each retry finds the gap again.
 func (w *Exporter) recordGap(after, recovery string) string {
 	next := recovery
 	action := "delivering the remaining events, and then a snapshot of the current state"
-	if recovery == "" || recovery == after { // A stream that has failed at the recovery cursor would fail there again.
+	if recovery == after { // A stream that has failed at the recovery cursor would fail there again.
 		next = client.Present
 		action = "restarting from a snapshot of the current state"
 	}
-	if gap := cmp.Or(recovery, after); gap != w.lastGap || recovery == after {
-		w.lastGap = gap
+	if recovery != w.lastGap || recovery == after {
+		w.lastGap = recovery
 		w.metrics.recordGap()
 		w.Log.Error("some events are no longer retained, or the cluster was restored from a backup; "+action,
 			"after", after, "continues_after", next)

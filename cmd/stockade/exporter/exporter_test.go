@@ -42,7 +42,7 @@ func (s *fakeStream) read(ctx context.Context, after string) iter.Seq2[api.Event
 	return func(yield func(api.Event, error) bool) {
 		next, _ := strconv.Atoi(strings.TrimPrefix(after, "c"))
 		if next < s.firstRetained && after != client.Present {
-			yield(api.Event{}, client.EventsCompacted)
+			yield(api.Event{}, gapError("c"+strconv.Itoa(s.firstRetained)))
 			return
 		}
 		for _, e := range s.events[max(next, s.firstRetained):] {
@@ -56,6 +56,11 @@ func (s *fakeStream) read(ctx context.Context, after string) iter.Seq2[api.Event
 		<-ctx.Done()
 		yield(api.Event{}, ctx.Err())
 	}
+}
+
+// gapError returns the error with which a stream ends at a gap.
+func gapError(recoveryCursor string) error {
+	return &client.Error{Problem: &api.Problem{Code: string(client.EventsCompacted), RecoveryCursor: recoveryCursor}, Final: true}
 }
 
 func (s *fakeStream) end() string { return "c" + strconv.Itoa(len(s.events)) }
@@ -164,7 +169,6 @@ func TestRecoveryAfterGap(t *testing.T) {
 	}{
 		"one gap":          {map[string]string{"old": "c1"}, []string{"old", "c1"}},
 		"two gaps":         {map[string]string{"old": "older", "older": "c1"}, []string{"old", "older", "c1"}},
-		"older release":    {map[string]string{"old": ""}, []string{"old", client.Present}},
 		"useless recovery": {map[string]string{"old": "same", "same": "same"}, []string{"old", "same", client.Present}},
 	} {
 		s := newFakeStream(3)
@@ -175,10 +179,7 @@ func TestRecoveryAfterGap(t *testing.T) {
 			if !isExpired {
 				return s.read(ctx, after)
 			}
-			problem := &api.Problem{Code: string(client.EventsCompacted), RecoveryCursor: recovery}
-			return func(yield func(api.Event, error) bool) {
-				yield(api.Event{}, &client.Error{Problem: problem, Final: true})
-			}
+			return func(yield func(api.Event, error) bool) { yield(api.Event{}, gapError(recovery)) }
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		to := notifyingSink{&File{Path: filepath.Join(t.TempDir(), "events")}, s.end(), cancel}

@@ -17,7 +17,7 @@ import (
 // at a later fileCheckpoint, so each event is written once. Another process may rename or truncate the file at any time.
 //
 // The active exporter holds two locks. A lock file excludes a standby during a rotation. The lock on the output
-// excludes older releases, and is the only lock in a directory that is not writable.
+// is the only lock in a directory that is not writable.
 type File struct {
 	Path          string
 	InitialCursor string // The value of --after. A File warns if a checkpoint overrides it for an empty output.
@@ -34,7 +34,7 @@ type FileLine struct {
 	api.Event
 	// PreviousCursor lets a reader prove that no line is missing. It is the cursor of the line that was written before
 	// this one, in whichever file. The first line of an export has the cursor at which the export started, or an empty
-	// text if that is unknown. Earlier releases omit the field from most or all lines.
+	// text if that is unknown. Files that were written up to release da2cdd2e lack the field in most or all lines.
 	PreviousCursor *string `json:"previous_cursor,omitempty"`
 }
 
@@ -89,7 +89,7 @@ func (f *File) Write(_ context.Context, events []api.Event, after string) (Resul
 		lines[i].Event = events[i]
 		if i > 0 {
 			lines[i].PreviousCursor = &events[i-1].Cursor
-		} else if isFirstWrite || f.position.Link != "" { // An earlier release may have stored no link.
+		} else if isFirstWrite || f.position.Link != "" { // A stored checkpoint can lack the link.
 			lines[i].PreviousCursor = new(f.position.Link)
 		}
 	}

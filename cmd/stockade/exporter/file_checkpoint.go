@@ -20,9 +20,9 @@ import (
 // readers of the output expect an event in every line.
 type fileCheckpoint struct {
 	Cursor string `json:"cursor"`
-	// Link is the next FileLine.PreviousCursor. Unlike LastLine, it survives a rotation. Older releases do not store it.
+	// Link is the next FileLine.PreviousCursor. Unlike LastLine, it survives a rotation. A stored checkpoint can lack it.
 	Link string `json:"link,omitempty"`
-	// The other fields describe the output at the cursor. Older releases store only the size.
+	// The other fields describe the output at the cursor. A stored checkpoint can have only the size.
 	FileSize int64  `json:"file_size"`
 	LastLine string `json:"last_line,omitempty"` // The cursor in the last line.
 	Inode    uint64 `json:"inode,omitempty"`

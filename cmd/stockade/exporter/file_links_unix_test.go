@@ -62,7 +62,7 @@ func TestEachLineNamesPreviousLine(t *testing.T) {
 	}
 }
 
-// TestLinkAfterCrash has a file that is ahead of its checkpoint. An earlier release may have written its last lines.
+// TestLinkAfterCrash has a file that is ahead of its checkpoint. Its last lines have no link, as in old files.
 func TestLinkAfterCrash(t *testing.T) {
 	for _, isRenamed := range []bool{false, true} {
 		path := filepath.Join(t.TempDir(), "events")

@@ -98,19 +98,19 @@ func TestStandbyDoesNotTakeRotatedFile(t *testing.T) {
 	expectCursors(t, path, "c2")
 }
 
-// TestTakeoverFromOlderRelease waits for a release that locks only the output, and keeps writing to a renamed file.
-func TestTakeoverFromOlderRelease(t *testing.T) {
+// TestTakeoverWithoutLockFile waits for an exporter that could lock only the output, and that keeps writing to a renamed file.
+func TestTakeoverWithoutLockFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "events")
-	older, err := os.Create(path)
+	active, err := os.Create(path)
 	noError(t, err)
-	noError(t, lockFile(older))
+	noError(t, lockFile(active))
 	standby := &File{Path: path}
 	if _, err := standby.Open(t.Context()); !errors.Is(err, errDestinationLocked) {
 		t.Fatalf("the standby's Open returned %v, want errDestinationLocked", err)
 	}
 	noError(t, os.Rename(path, path+".1"))
-	_, err = older.WriteString(`{"cursor":"c1"}` + "\n")
-	noError(t, errors.Join(err, older.Close()))
+	_, err = active.WriteString(`{"cursor":"c1"}` + "\n")
+	noError(t, errors.Join(err, active.Close()))
 	exportAll(t, newFakeStream(2), standby)
 	expectCursors(t, path, "c2")
 }

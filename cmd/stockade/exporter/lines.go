@@ -147,7 +147,7 @@ func (b *orderBatch) apply(e *api.Event) {
 func newlyReturnedUnits(e *api.Event, before, after lineUnits) int64 {
 	removed := max(0, before.quantity-after.quantity)
 	switch {
-	case e.Type == api.EventReturned && len(e.Data.Reservation.Returned) == 0: // Old formats keep no totals.
+	case e.Type == api.EventReturned && len(e.Data.Reservation.Returned) == 0: // The totals of an old order may be unknown.
 		return removed
 	case e.Data.FromReceipt && removed > 0: // The stored total can come from an event that followed a missed return.
 		return min(after.returned, removed)

@@ -29,8 +29,7 @@ const (
 )
 
 const (
-	// lockKeySQL is the key of the advisory lock for the tables of a schema. Exporters before format 8 hold this lock for
-	// their whole session, and do not check the position.
+	// lockKeySQL is the key of the advisory lock for the tables of a schema.
 	lockKeySQL = `hashtext('stockade events'), hashtext(coalesce(current_schema(), ''))`
 	// tryLockSQL does not wait, because a blocked statement would keep the database from vacuuming dead rows. Its
 	// settings make the server release the lock if this process freezes or its machine disappears.

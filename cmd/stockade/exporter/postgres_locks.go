@@ -15,7 +15,7 @@ import (
 // A dump or a vacuum can hold a conflicting lock for hours. The sink therefore waits only briefly, and does not request the
 // lock again while a transaction that has delayed it is still running.
 //
-// Meanwhile, the sink writes the same columns as an exporter of an older release. It does not fill in those rows later.
+// Meanwhile, the sink writes only the columns that the table already has. It does not fill in those rows later.
 
 const (
 	// minSchemaBackoff and maxSchemaBackoff bound the delay between two attempts to change a table.

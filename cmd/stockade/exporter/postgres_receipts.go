@@ -12,7 +12,6 @@ import (
 
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/client"
 )
 
 // After each snapshot, the cluster sends the orders that are past the retention period. These come from receipts, which
@@ -97,11 +96,11 @@ func (p *Postgres) queueReceipts(batch *pgx.Batch, b *orderBatch) {
 	}
 }
 
-// LogReceiptProgress wraps a stream that requests receipts. It logs their progress, and warns if the cluster omits them.
+// LogReceiptProgress wraps a stream that requests receipts. It logs their progress.
 func LogReceiptProgress(stream EventStream, log *slog.Logger) EventStream {
 	return func(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 		return func(yield func(api.Event, error) bool) {
-			progress := receiptProgress{log: log, isInSnapshot: after == client.Present || awaitsSnapshot(after)}
+			progress := receiptProgress{log: log}
 			for e, err := range stream(ctx, after) {
 				progress.observe(&e)
 				if !yield(e, err) {
@@ -112,12 +111,11 @@ func LogReceiptProgress(stream EventStream, log *slog.Logger) EventStream {
 	}
 }
 
-// receiptProgress follows one stream through its snapshot and its receipts.
+// receiptProgress follows one stream through its receipts.
 type receiptProgress struct {
-	log          *slog.Logger
-	isInSnapshot bool
-	orders       int // The receipts so far. It is 0 again after the last one.
-	loggedAt     time.Time
+	log      *slog.Logger
+	orders   int // The receipts so far. It is 0 again after the last one.
+	loggedAt time.Time
 }
 
 func (r *receiptProgress) observe(e *api.Event) {
@@ -129,21 +127,11 @@ func (r *receiptProgress) observe(e *api.Event) {
 		}
 		r.orders++
 	}
-	if e.Type != "" { // Both the snapshot and the receipts end with a checkpoint.
+	if e.Type != "" || r.orders == 0 { // The receipts end with a checkpoint.
 		return
 	}
-	cursor := router.DecodeEventCursor(e.Cursor)
-	if cursor == nil || cursor.AwaitsSnapshot() {
-		return
-	}
-	switch {
-	case cursor.AwaitsReceipts():
-	case r.orders > 0:
+	if cursor := router.DecodeEventCursor(e.Cursor); cursor != nil && !cursor.AwaitsSnapshot() && !cursor.AwaitsReceipts() {
 		r.log.Info("read all orders that are past the retention period", "orders", r.orders)
 		r.orders = 0
-	case r.isInSnapshot:
-		r.log.Warn("the tables may lack orders that are past the retention period, because the cluster sends them only " +
-			"from format 8 on; to list all orders, finalize the upgrade and export into a new schema")
 	}
-	r.isInSnapshot = false
 }

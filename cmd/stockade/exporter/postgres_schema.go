@@ -26,8 +26,8 @@ CREATE TABLE IF NOT EXISTS stockade_position (one boolean PRIMARY KEY DEFAULT tr
 const hasTablesSQL = `
 SELECT count(*) = cardinality($1::text[]) FROM pg_tables WHERE schemaname = current_schema() AND tablename = ANY($1::text[])`
 
-// optionalSchema records which tables and columns the role may use, beyond those of the first release. The exporter
-// fills the rest of the tables if it can neither create nor use one of these.
+// optionalSchema records which tables and columns the role may use, beyond those of createRequiredTablesSQL. An existing
+// schema can lack them. The exporter fills the rest of the tables if it can neither create nor use one of these.
 type optionalSchema struct {
 	lineTotals     bool // The columns shipped and returned of stockade_lines.
 	unshipped      bool // Those columns, and the column unshipped.
@@ -59,18 +59,10 @@ WHERE attrelid = to_regclass($1) AND attname = ANY($2::text[]) AND has_column_pr
 	addLineTotalsSQL = `
 ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS shipped bigint NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS returned bigint NOT NULL DEFAULT 0`
 	// addUnshippedSQL sets no default, because a zero would hide the existing orders from packing lists.
-	//
-	// An exporter of an older release can take over at any time, and would leave an outdated figure in the rows that it
-	// updates. The trigger therefore clears the column in each update that does not follow keepUnshippedSQL.
-	addUnshippedSQL = `
-ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS unshipped bigint;
-CREATE OR REPLACE FUNCTION stockade_clear_unshipped() RETURNS trigger LANGUAGE plpgsql
-  AS 'BEGIN NEW.unshipped := NULL; RETURN NEW; END';
-DROP TRIGGER IF EXISTS stockade_clear_unshipped ON stockade_lines;
-CREATE TRIGGER stockade_clear_unshipped BEFORE UPDATE ON stockade_lines FOR EACH ROW
-  WHEN (NEW.unshipped IS NOT NULL AND current_setting('stockade.keep_unshipped', true) IS DISTINCT FROM 'on')
-  EXECUTE FUNCTION stockade_clear_unshipped()`
-	// keepUnshippedSQL declares that the current transaction keeps the column unshipped up to date.
+	addUnshippedSQL = `ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS unshipped bigint`
+	// keepUnshippedSQL disables the trigger stockade_clear_unshipped for the current transaction. Tables that were created
+	// or extended up to release 53c7f3d8 can have that trigger, which otherwise sets unshipped to null in each update.
+	// Only their owner can drop it.
 	keepUnshippedSQL = `SET LOCAL stockade.keep_unshipped = 'on'`
 
 	addRestoreColumnsSQL = `

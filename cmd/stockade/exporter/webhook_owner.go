@@ -12,8 +12,7 @@ import (
 // This file warns of a state file that may not be the webhook's own. These are only warnings, because a first run looks
 // like a lost file, and a planned change of the URL looks like a copied configuration.
 //
-// The lock file has the hash of the URL that used the state last. The state file cannot have it, because older releases
-// would reject that line.
+// The lock file has the hash of the URL that used the state last. The state file has only a cursor and events.
 
 // hashOfURL identifies the webhook without its URL, any part of which can be a secret.
 func (h *Webhook) hashOfURL() string {
@@ -23,7 +22,7 @@ func (h *Webhook) hashOfURL() string {
 
 // warnIfStateIsOfAnotherURL runs before the lock is taken, so that a standby warns before it takes over.
 func (h *Webhook) warnIfStateIsOfAnotherURL() {
-	// Older releases leave the file empty, and on Windows no other process can read a locked file.
+	// The file is empty until a URL has been recorded, and on Windows no other process can read a locked file.
 	stored, _ := os.ReadFile(lockPathOf(h.StateFile))
 	if len(stored) == 0 || string(stored) == h.hashOfURL() || h.hasWarnedOfURL {
 		return

@@ -70,7 +70,7 @@ func TestWebhookWarnsOfStateOfAnotherURL(t *testing.T) {
 	}
 	noError(t, webhookState{cursor: "c1"}.save(stateFile))
 	noError(t, os.WriteFile(lockPathOf(stateFile), nil, 0o600))
-	expectWarnings("the files of an older release", warehouse, 0)
+	expectWarnings("a lock file without a URL", warehouse, 0)
 	expectWarnings("a restart", warehouse, 0)
 	if runtime.GOOS != "windows" { // A standby cannot read the lock file there.
 		active := webhookFor(warehouse)

@@ -15,7 +15,7 @@ import (
 )
 
 // webhookState is the contents of a state file. The cursor is on the first line, and each further line is an
-// undelivered event. Older releases reject any other kind of line, but ignore unknown fields.
+// undelivered event.
 type webhookState struct {
 	cursor string
 	events []storedEvent // Events with the same ordering key are in order.
