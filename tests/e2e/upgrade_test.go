@@ -41,7 +41,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 	})
 	t.Run("routers last", func(t *testing.T) {
 		t.Parallel()
-		u := startUpgradeRun(t, layout{activeShards: proctest.ActiveShardCount, routerCount: 2}, libraries)
+		u := startUpgradeRun(t, layout{activeShards: 3, routerCount: 2}, libraries)
 		u.upgradeTwice(u.replicaHosts(0), u.replicaHosts(1), u.replicaHosts(2), u.routers)
 	})
 }
