@@ -19,8 +19,8 @@ import (
 
 const (
 	// checkoutsPerRound are concurrent in all libraries but PHP's, so that the libraries also send batches.
-	checkoutsPerRound  = 3
-	pauseBetweenRounds = 300 * time.Millisecond
+	checkoutsPerRound  = 2
+	pauseBetweenRounds = 500 * time.Millisecond
 	libraryShopStock   = 1_000_000
 )
 

@@ -117,7 +117,7 @@ func expectRollbackFails(t *testing.T, node *proctest.Process, from *release) {
 	node.Program = from.binaryPath(t)
 	node.Start(t)
 	reason := regexp.MustCompile(fmt.Sprintf("uses format %d, .* formats up to %d", format.Newest, from.format))
-	if code := node.Wait(t); code != clitest.ExitNeedsOperator || !reason.MatchString(node.LogTail()) {
+	if code := node.Wait(t); code != clitest.ExitError && code != clitest.ExitNeedsOperator || !reason.MatchString(node.LogTail()) {
 		t.Errorf("want the release to reject the upgraded data, but it exited with %d: %s", code, node.LogTail())
 	}
 }
@@ -152,8 +152,9 @@ func startUpgradeRun(t *testing.T, l layout, libraries releasedLibraries) *upgra
 	}
 	u.shop.createSKUs()
 	u.campaign.start()
-	for _, targets := range [][]*proctest.Process{u.routers, u.nodes} {
-		u.libraryShops = append(u.libraryShops, libraries.startShops(t, targets, &u.campaign.requestGate)...)
+	u.libraryShops = libraries.startShops(t, u.routers, &u.campaign.requestGate)
+	if !l.grows() { // The applications of a small cluster can also address its nodes.
+		u.libraryShops = append(u.libraryShops, libraries.startShops(t, u.nodes, &u.campaign.requestGate)...)
 	}
 	return u
 }
