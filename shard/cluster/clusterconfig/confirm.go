@@ -94,5 +94,5 @@ func checkPeerCluster(cluster string, id shardrpc.NodeID, resp *response) error 
 	if c.ID != cluster {
 		return fmt.Errorf("%w (%s)", errOtherCluster, c.ID)
 	}
-	return c.checkFormatServed()
+	return resp.checkFormatServed()
 }

@@ -1,10 +1,11 @@
 package clusterconfig
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -49,6 +50,18 @@ func newOldCluster(t *testing.T) *oldCluster {
 }
 
 func (c *oldCluster) clusterFile(name string) string { return filepath.Join(c.dir, name, clusterFile) }
+
+// filesOf returns the contents of the files in a node's data directory, by name.
+func (c *oldCluster) filesOf(name string) map[string]string {
+	dir := c.config(name).DataDir
+	entries, err := os.ReadDir(dir)
+	check(c.t, err)
+	files := make(map[string]string)
+	for _, entry := range entries {
+		files[entry.Name()] = string(readFile(c.t, filepath.Join(dir, entry.Name())))
+	}
+	return files
+}
 
 // startNew starts a node with this release.
 func (c *oldCluster) startNew(name string) *runningNode {
@@ -99,10 +112,10 @@ func TestStartBesideOldFormatIsRejected(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newOldCluster(t)
 		c.startOld("n3")
-		before := readFile(t, c.clusterFile("n1"))
+		before := c.filesOf("n1")
 		assertErrorContains(t, c.mustFailToStart(c.config("n1"))[0], "beside node n3", "nothing was changed", fullStopAdvice)
-		if after := readFile(t, c.clusterFile("n1")); !bytes.Equal(after, before) {
-			t.Errorf("the rejected start changed %s from\n%s\nto\n%s", clusterFile, before, after)
+		if after := c.filesOf("n1"); !maps.Equal(after, before) {
+			t.Errorf("the rejected start changed the files from\n%v\nto\n%v", before, after)
 		}
 
 		joining := c.config("n4")
@@ -114,6 +127,15 @@ func TestStartBesideOldFormatIsRejected(t *testing.T) {
 		}
 		_, err := FetchCluster(t.Context(), c.net.Host("router"), c.base.InitialPeers, 0)
 		assertErrorContains(t, err, fullStopAdvice)
+	})
+}
+
+// TestUnfinalizedUpgradeNeedsNoFullStop starts a node beside one that supports a served format, but does not use it yet.
+func TestUnfinalizedUpgradeNeedsNoFullStop(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newOldCluster(t)
+		c.startOld("n3").formation.cfg.NewestFormat = format.OldestServed
+		assertErrorContains(t, c.mustFailToStart(c.config("n1"))[0], "previous version", "stockade cluster upgrade")
 	})
 }
 
