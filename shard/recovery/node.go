@@ -42,8 +42,8 @@ func (r *Recovery) identifyNodes(dirs []string) (nodes []*node, err error) {
 			}
 		}
 		nodes = append(nodes, n)
-		if n.Cluster != nil && (r.Cluster == nil || n.Cluster.Revision > r.Cluster.Revision) {
-			r.Cluster = n.Cluster
+		if n.Cluster != nil {
+			r.adoptCluster(n.Cluster)
 		}
 	}
 	if r.Cluster == nil {

@@ -152,9 +152,24 @@ func (r *Recovery) adoptIfNewer(record raftfsm.MetaRecord) error {
 	}
 	cluster, err := shardfsm.ParseRecord(record)
 	if err == nil {
-		r.Cluster = cluster
+		r.adoptCluster(cluster)
 	}
 	return err
+}
+
+// adoptCluster keeps the newest revision of the configuration, with the newest format of any revision. A node raises an old
+// format without a new revision, and its data then has the raised format.
+func (r *Recovery) adoptCluster(found *clusterconfig.Cluster) {
+	if r.Cluster == nil {
+		r.Cluster = found
+		return
+	}
+	newest := *r.Cluster
+	if found.Revision > newest.Revision {
+		newest = *found
+	}
+	newest.Format = max(r.Cluster.Format, found.Format)
+	r.Cluster = &newest
 }
 
 // ActiveShards returns the part of r.Shards that processes reservations.
