@@ -137,7 +137,7 @@ func (w *Exporter) openAndExport(ctx context.Context) (progressed bool, err erro
 			return false, fmt.Errorf("%w: %w", errInvalidInitialCursor, err)
 		}
 		gap, isRejection := errors.AsType[*client.Error](err)
-		if !isRejection || !errors.Is(gap, client.EventsCompacted) || after == client.Present {
+		if !isRejection || !errors.Is(gap, client.EventsCompacted) || after == client.Present || gap.Problem.RecoveryCursor == "" {
 			return progressed, err
 		}
 		recovery := gap.Problem.RecoveryCursor

@@ -123,6 +123,26 @@ func TestFileHasEachEventOnce(t *testing.T) {
 	}
 }
 
+// TestGapWithoutRecoveryCursorSkipsNothing checks that an incomplete error does not move the export to the present.
+func TestGapWithoutRecoveryCursorSkipsNothing(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "events")
+	exportAll(t, newFakeStream(5), &File{Path: path})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var cursors []string
+	stream := func(_ context.Context, after string) iter.Seq2[api.Event, error] {
+		cursors = append(cursors, after)
+		if len(cursors) == 2 {
+			cancel()
+		}
+		return func(yield func(api.Event, error) bool) { yield(api.Event{}, gapError("")) }
+	}
+	w := &Exporter{StreamEvents: stream, Sink: &File{Path: path}, Log: slog.New(slog.DiscardHandler)}
+	if err := w.Run(ctx); err != nil || !slices.Equal(cursors, []string{"c5", "c5"}) {
+		t.Errorf("the export returned %v after reading from %q, want two attempts from c5", err, cursors)
+	}
+}
+
 // TestUnrelatedFileIsNotChanged checks that Open rejects a file with other data, with or without a final newline.
 func TestUnrelatedFileIsNotChanged(t *testing.T) {
 	for _, text := range []string{"milk", "milk\nbread", "milk\n", `{"name":"milk"}`} {

@@ -1,7 +1,6 @@
 package eventscmd
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -231,8 +230,7 @@ func (e *eventsCommand) printEvents(cmd *cobra.Command, c *client.Client) error 
 		}
 		if rejection, ok := errors.AsType[*client.Error](err); ok && errors.Is(err, client.EventsCompacted) {
 			return fmt.Errorf("some events are no longer retained, or the cluster was restored from a backup: "+
-				"to skip the gap, run the command again with --after %s",
-				cmp.Or(rejection.Problem.RecoveryCursor, client.Present))
+				"to skip the gap, run the command again with --after %s", rejection.Problem.RecoveryCursor)
 		}
 		if err != nil {
 			return err
