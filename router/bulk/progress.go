@@ -52,13 +52,10 @@ func (p *Progress) AddWarning(warning string) {
 	p.Result.Warning = warnings.Join(p.Result.Warning, warning)
 }
 
-// UnreadSKUs is the usual cause for AddUnchecked.
-const UnreadSKUs = "it could not read all SKUs"
-
 // AddUnchecked warns that a dry run could not answer a question, such as "whether this change leaves a shortfall".
-func (p *Progress) AddUnchecked(question, cause string) {
+func (p *Progress) AddUnchecked(question string) {
 	p.Result.Unchecked = true
-	p.AddWarning("Stockade could not check " + question + ", because " + cause + ".")
+	p.AddWarning("Stockade could not check " + question + ", because it could not read all SKUs.")
 }
 
 // addDone counts a SKU that was changed or needed no change.

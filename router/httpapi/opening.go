@@ -38,7 +38,7 @@ func checkResumeSales(c *call) error {
 func (c *call) addOpeningWarnings(progress *bulk.Progress, action bulk.Action, skus []string) {
 	check, err := bulk.CheckOpening(c.ctx, c.Router, action, skus)
 	if err != nil {
-		progress.AddUnchecked("whether this change admits waiting buyers", bulk.UnreadSKUs)
+		progress.AddUnchecked("whether this change admits waiting buyers")
 		progress.AddWarning("Repeat the dry run.")
 	}
 	progress.AddWarning(check.Warning)

@@ -95,8 +95,7 @@ func (b *browser) checkShipmentWithoutServerTime() {
 	b.expectOrderBadge(order, "Unshipped")
 }
 
-// checkClockWithoutShardTime starts a second copy of the clock. Its first request reaches a node of an earlier release,
-// which responds with 404.
+// checkClockWithoutShardTime starts a second copy of the clock. Its first request reaches a gateway, which responds with 404.
 func (b *browser) checkClockWithoutShardTime() {
 	date := time.Date(2031, time.March, 4, 12, 0, 0, 0, time.UTC)
 	got := eval[time.Time](b, fmt.Sprintf(`import('./console/server-clock.js?copy').then(async ({readServerTime, serverNow}) => {

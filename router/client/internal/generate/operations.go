@@ -174,7 +174,7 @@ func (api *spec) parseOperation(method, path string, object *operationObject) (o
 }
 
 // argumentRank orders the arguments of a method: required fields, optional fields, and then the idempotency key. Added
-// fields come last in their listed order, so that the arguments of released clients keep their positions.
+// fields come last in their listed order, so that the arguments of existing calls keep their positions.
 func (o *operationObject) argumentRank(f field) int {
 	switch {
 	case slices.Contains(o.AddedFields, f.Name):
