@@ -72,7 +72,7 @@ func generatorCommand(t *testing.T, generator string) string {
 // commands find the served description in openapi.json, and must produce out/Shop.
 func checkGeneratedClient(t *testing.T, generator string, buildCommands ...string) {
 	t.Helper()
-	node := proctest.StartSingleNode(t, t.TempDir(), "node", "")
+	node := proctest.StartSingleNode(t, t.TempDir(), "node")
 	proctest.CreateSKU(t, node, "mug", 3)
 	drop := map[string]any{"on_hand": 100, "max_per_buyer": 2, "safety_stock": 10, "require_token": true}
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/drop", "", drop)

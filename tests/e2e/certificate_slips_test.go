@@ -98,7 +98,7 @@ func TestCompanyRootInTrustedCAs(t *testing.T) {
 // TestFirstAdminTokenSurvivesClosedPipe needs a real process, because only its standard output raises SIGPIPE.
 func TestFirstAdminTokenSurvivesClosedPipe(t *testing.T) {
 	t.Parallel()
-	url := "--ops-url=http://" + proctest.StartSingleNode(t, t.TempDir(), "a", "").Ops
+	url := "--ops-url=http://" + proctest.StartSingleNode(t, t.TempDir(), "a").Ops
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

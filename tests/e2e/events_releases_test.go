@@ -40,7 +40,7 @@ type exportHandover struct {
 
 func newExportHandover(t *testing.T) *exportHandover {
 	dir := t.TempDir()
-	x := &exportHandover{node: proctest.StartSingleNode(t, dir, "node", ""), output: filepath.Join(dir, "events.jsonl")}
+	x := &exportHandover{node: proctest.StartSingleNode(t, dir, "node"), output: filepath.Join(dir, "events.jsonl")}
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, x.node.Ops, "/v1/skus/mug", "", map[string]int{"on_hand": 100})
 	x.endpoint = startWebhookEndpoint(t)
 	secrets := testfile.Write(t, "secrets", client.NewWebhookSecret())

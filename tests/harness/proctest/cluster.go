@@ -72,12 +72,11 @@ func StartDev(t *testing.T, flags ...string) *Process {
 	return p
 }
 
-// StartSingleNode starts a cluster of one node with the shortest retention period. An empty program selects the
-// current version.
-func StartSingleNode(t *testing.T, dir, id, program string) *Process {
+// StartSingleNode starts a cluster of one node with the shortest retention period.
+func StartSingleNode(t *testing.T, dir, id string) *Process {
 	t.Helper()
 	host := clitest.RandomLoopbackPrefix() + "1"
-	p := &Process{ID: id, Dir: filepath.Join(dir, id), Program: program}
+	p := &Process{ID: id, Dir: filepath.Join(dir, id)}
 	p.Args = []string{
 		"dev", "--nodes", "1", "--shards", "1", "--retention", "1m", "--seed", "none", "--data-dir", p.DataDir(),
 		"--http", host + ":8400", "--ops", host + ":8401", "--peer", host + ":8402",
