@@ -62,6 +62,9 @@ const (
 	EventAdjusted EventType = "sku.adjusted"
 	// EventSKUShipped reports that sold units left the warehouse, or that shipped units came back.
 	EventSKUShipped EventType = "sku.shipped"
+	// EventSKUShippedByTime reports that a shard has marked the units of a SKU that were sold before
+	// [EventData.SoldBefore] as shipped. The affected reservations have no events of their own.
+	EventSKUShippedByTime EventType = "sku.shipped_by_time"
 	// EventCounted reports an inventory count. Without a Reference, it can also reverse a stock movement that
 	// was reported late and that a count had already included.
 	EventCounted EventType = "sku.counted"
@@ -126,6 +129,8 @@ type EventData struct {
 	// Reference is the reference of a restock, the reason for an adjustment or inventory count, or the other SKU
 	// of a move.
 	Reference string `json:"reference,omitempty"`
+	// SoldBefore is the cutoff of an [EventSKUShippedByTime].
+	SoldBefore Time `json:"sold_before,omitzero"`
 	// FromReceipt is set in an [EventReservation] for an order that is past the retention period. Reservation then has no
 	// BuyerID or Reference, and its ExpiresAt and EndedAt are the approximate time of the sale.
 	FromReceipt bool `json:"from_receipt,omitzero"`

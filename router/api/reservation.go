@@ -292,14 +292,14 @@ func (r *ExchangeRequest) Validate() []FieldError {
 
 // ReturnRequest returns units of a confirmed reservation.
 type ReturnRequest struct {
-	// Lines lists the units to return. If it is empty, all remaining units are returned. Send an idempotency key
-	// with a partial return.
+	// Lines lists the units to return. It requires an idempotency key. If it is omitted, all remaining units are
+	// returned.
 	Lines []Line `json:"lines,omitempty"`
 	// BuyerID is the buyer of the reservation. You can normally omit it, because Stockade records which buyer's
 	// limit the units count toward. For the exception, see docs/operations/upgrades.md.
 	BuyerID string `json:"buyer_id,omitempty"`
-	// From specifies whether the returned units had shipped. It is required only if a partial shipment makes
-	// both values possible.
+	// From specifies whether the returned units had shipped. It is required if the return could take a shipped
+	// unit.
 	From ReturnFrom `json:"from,omitempty"`
 	// Disposition specifies what happens to the returned units. The default is [DispositionResell].
 	Disposition Disposition `json:"disposition,omitempty"`
@@ -408,7 +408,7 @@ type Action struct {
 	// like the If-Match header. A reservation that was never changed has revision 1.
 	Revision int64 `json:"revision,omitzero"`
 	// IdempotencyKey is the idempotency key of this action. It is required for "change", "exchange" and
-	// "cancel_shipment", for "ship" with Lines, and for "return" with a RestockSKU. It is optional for other returns
+	// "cancel_shipment", and for "ship" and "return" with Lines. It is optional for other returns
 	// and shipments. It is not allowed for "confirm", "cancel" and "extend", which are idempotent without a key.
 	IdempotencyKey string `json:"idempotency_key,omitempty"`
 	// From specifies whether the units had shipped, for [ActionReturn].

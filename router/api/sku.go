@@ -43,7 +43,7 @@ type Policy struct {
 	// MaxPerReservation is the maximum number of units of this SKU in one reservation. 0 means no limit.
 	MaxPerReservation int64 `json:"max_per_reservation"`
 	// MaxPerBuyer is the maximum number of units that one buyer can have reserved and bought in total. 0 means
-	// no limit. The limit does not apply to requests without a BuyerID.
+	// no limit. With a limit, reservations require a BuyerID.
 	MaxPerBuyer int64 `json:"max_per_buyer"`
 	// LimitGroup is the name of the group of SKUs that share this SKU's per-buyer limit. It is empty if the SKU
 	// is not in a group.
@@ -89,7 +89,7 @@ type PolicyRequest struct {
 	// MaxPerReservation is the maximum number of units of this SKU in one reservation. 0 means no limit.
 	MaxPerReservation int64 `json:"max_per_reservation,omitzero"`
 	// MaxPerBuyer is the maximum number of units that one buyer can have reserved and bought in total. 0 means
-	// no limit. The limit does not apply to requests without a BuyerID.
+	// no limit. With a limit, reservations require a BuyerID.
 	MaxPerBuyer int64 `json:"max_per_buyer,omitzero"`
 	// LimitGroup is the name of a group of SKUs that share one per-buyer limit, such as the sizes of a product.
 	// Every SKU in the group must have MaxPerBuyer. The limit is 48 bytes.
@@ -120,8 +120,7 @@ type PolicyRequest struct {
 	Watch bool `json:"watch,omitzero"`
 	// RequireToken specifies whether reservations require a purchase token from POST /v1/tokens.
 	RequireToken bool `json:"require_token,omitzero"`
-	// BuyerRequired specifies whether reservations require a BuyerID. Set this to prevent requests without a
-	// buyer from bypassing MaxPerBuyer.
+	// BuyerRequired specifies whether reservations require a BuyerID even without MaxPerBuyer.
 	BuyerRequired bool `json:"buyer_required,omitzero"`
 }
 
@@ -438,14 +437,14 @@ type AdjustRequest struct {
 	AllowNegative bool `json:"allow_negative,omitzero"`
 }
 
-// MoveRequest moves units to another SKU. With BackAt, the move is a temporary allocation.
+// MoveRequest moves units to another SKU, whose stock is counted separately.
 type MoveRequest struct {
 	// ToSKU is the SKU that receives the units. It must exist and differ from the source SKU.
 	ToSKU string `json:"to_sku"`
 	// Quantity is the number of units to move.
 	Quantity int64 `json:"quantity"`
-	// BackAt is the time when unsold units return to the source SKU. The time must be in the future, and is
-	// rounded up to a whole second. By default, the move is permanent.
+	// BackAt must be zero, or the move is rejected. The field remains so that the retry of a move that an earlier release
+	// has applied still succeeds. To set units aside for a time, use a quota (docs/selling/quotas.md).
 	BackAt Time `json:"back_at,omitzero"`
 }
 

@@ -486,7 +486,8 @@ func TestOpenAPIHasEveryField(t *testing.T) {
 		fields := make(map[string]bool)
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(v)) {
 			tag, options, _ := strings.Cut(f.Tag.Get("json"), ",")
-			if tag == "" || tag == "-" {
+			// The server decodes back_at only to replay or reject it.
+			if tag == "" || tag == "-" || name+"."+tag == "MoveRequest.back_at" {
 				continue
 			}
 			fields[tag] = true
