@@ -99,6 +99,3 @@ type PauseChange struct {
 	Version uint64 `json:"Version"` // The public version that the change created.
 	Job     uint64 `json:"Job"`     // The value of SetPaused.Job.
 }
-
-// RequiredRules implements VersionedCommand.
-func (c *SetPaused) RequiredRules() RulesVersion { return rules6If(c.IfMatch != 0) }

@@ -157,7 +157,8 @@ type Exchange struct {
 	Bundles         []Line  // See Reserve.Bundles.
 	RejectOnly      bool    // See Reserve.RejectOnly.
 	// WithinLimitGroup requires that all added and removed SKUs share one limit group, and that no more units are added
-	// than removed. The exchange then needs no purchase token, and is allowed after the sale has ended.
+	// than removed. The exchange then needs no purchase token, and is allowed after the sale has ended. Since format 12, it
+	// needs no buyer either.
 	WithinLimitGroup bool
 	ClusterAvailable ClusterAvailable
 }
@@ -191,8 +192,8 @@ type Return struct {
 type ReturnSource uint8
 
 const (
-	// FromEither leaves the choice to the ledger. It is accepted if only one source is possible, or if all units
-	// are returned.
+	// FromEither leaves the choice to the ledger. Since format 12, it is accepted only if it takes no shipped units.
+	// Earlier rules accept it if only one source is possible, or if all units are returned.
 	FromEither ReturnSource = iota
 	// FromUnshipped selects units that have not shipped, which cancels that part of the order.
 	FromUnshipped
@@ -246,6 +247,11 @@ type PutSKU struct {
 	IfMatch          uint64 // The public version that the SKU must have, or zero for any.
 	Metadata         []byte // Opaque data that only the anchor stores.
 	ClusterAvailable ClusterAvailable
+
+	// PlannedVersion is the public version from which the sender derived the command, or zero for none. The command is
+	// rejected with CodePreconditionFailed if the SKU has another version. Unlike IfMatch, the value is not part of the
+	// request, so that rejection is not stored under Key, and the sender can plan again. A known key replays first.
+	PlannedVersion uint64
 }
 
 // SetPaused pauses or resumes the sale of a SKU. It is applied at the SKU's anchor.
@@ -256,6 +262,11 @@ type SetPaused struct {
 	IfMatch uint64
 	// Job identifies the bulk job that makes the change, or is zero. It requires IfMatch.
 	Job uint64
+
+	Key            Key // Zero if the request has no idempotency key. Fingerprint and KeyTime are then ignored.
+	Fingerprint    Fingerprint
+	KeyTime        Millis // See Reserve.KeyTime.
+	PlannedVersion uint64 // See PutSKU.PlannedVersion.
 }
 
 // Restock adds received units to a SKU. It is applied at the SKU's anchor.
@@ -383,6 +394,11 @@ type CountBuyerUnits struct {
 	Reset bool // Reset sets the buyer's count to zero.
 	// LimitGroup is the SKU's limit group. The command carries it because this shard may not know the SKU.
 	LimitGroup LimitGroup
+
+	// Key requires Reset. It is zero if the request has no idempotency key. Fingerprint and KeyTime are then ignored.
+	Key         Key
+	Fingerprint Fingerprint
+	KeyTime     Millis // See Reserve.KeyTime.
 }
 
 // ResetBuyerCounts restarts the counts of all buyers at zero, for a SKU and its limit group. Every active shard must

@@ -26,7 +26,8 @@ const (
 	EventReturnedAfterPurge
 	// EventReservationSnapshot describes the current state of a reservation. It does not represent a change.
 	EventReservationSnapshot
-	// EventSKUCreated means that a SKU was created. Like all events about a SKU, it is emitted by the SKU's anchor.
+	// EventSKUCreated means that a SKU was created. Like all events with the state of a SKU, it is emitted by the
+	// SKU's anchor.
 	EventSKUCreated
 	// EventSKUChanged means that a SKU's policy was changed, or that the SKU was paused or resumed.
 	EventSKUChanged
@@ -77,6 +78,10 @@ const (
 	// has the canceled units as Lines, and the same totals as for EventReturnedAfterPurge. It may be a receipt. Since
 	// format 6.
 	EventShipmentCanceled
+	// EventShippedByTime means that the shard has marked all units of a SKU as shipped that it sold before SoldBefore.
+	// Every shard that applies the shipment emits it, even if the shard had nothing to ship. Only the anchor knows the
+	// state of a SKU, so its SKU contains only the name. Since format 12.
+	EventShippedByTime
 
 	eventKindCount
 )
@@ -89,6 +94,7 @@ type Event struct {
 	SKU         SKUSummary  // The SKU after the change.
 	Units       Quantity    // The units that were added, or removed if negative.
 	Reference   string      // A restock's reference, an adjustment's reason, or a move's other SKU.
+	SoldBefore  Millis      // The cutoff of an EventShippedByTime, which is never after At.
 }
 
 // eventClass says what an event describes. The zero value marks a kind that is missing from eventClasses.
@@ -98,6 +104,7 @@ const (
 	classReservation  eventClass = iota + 1 // The event contains a Result with a reservation.
 	classSKU                                // The event contains a SKU.
 	classOnHandChange                       // The event contains a SKU, and Units is the change of its stock on hand.
+	classCutoff                             // The event contains the name of a SKU, and SoldBefore.
 )
 
 // eventClasses must list every kind.
@@ -134,6 +141,8 @@ var eventClasses = [eventKindCount]eventClass{
 	EventSKUShipped:   classOnHandChange,
 	EventStockCounted: classOnHandChange,
 	EventStockMoved:   classOnHandChange,
+
+	EventShippedByTime: classCutoff,
 }
 
 func (k EventKind) class() eventClass {
@@ -143,8 +152,11 @@ func (k EventKind) class() eventClass {
 	return eventClasses[k]
 }
 
-// IsSKUEvent reports whether the event describes a SKU instead of a reservation.
-func (k EventKind) IsSKUEvent() bool { return k.class() == classSKU || k.class() == classOnHandChange }
+// IsSKUEvent reports whether the event concerns a SKU instead of a reservation.
+func (k EventKind) IsSKUEvent() bool { return k.HasSKUState() || k.class() == classCutoff }
+
+// HasSKUState reports whether the event contains the policy and the stock of its SKU, and not only the name.
+func (k EventKind) HasSKUState() bool { return k.class() == classSKU || k.class() == classOnHandChange }
 
 // ChangesOnHand reports whether the Units field of the event is a change of the stock on hand of an existing SKU.
 func (k EventKind) ChangesOnHand() bool { return k.class() == classOnHandChange }
@@ -168,6 +180,28 @@ func AppendReservationEvent(b []byte, kind EventKind, result []byte) []byte {
 func AppendSKUEvent(b []byte, e *Event) []byte {
 	b = append(b, byte(e.Kind), 0, 0, 0, 0)
 	start := len(b)
+	if e.Kind.HasSKUState() {
+		b = appendSKUState(b, e)
+	} else {
+		b = appendCutoff(b, e)
+	}
+	binary.LittleEndian.PutUint32(b[start-4:], uint32(len(b)-start))
+	return b
+}
+
+func appendCutoff(b []byte, e *Event) []byte {
+	b = binary.LittleEndian.AppendUint64(b, uint64(e.At))
+	b = binary.LittleEndian.AppendUint64(b, uint64(e.SoldBefore))
+	return appendText(b, e.SKU.SKU)
+}
+
+func (c *byteReader) readCutoff(e *Event) {
+	e.At = Millis(c.u64())
+	e.SoldBefore = Millis(c.u64())
+	e.SKU.SKU = SKU(c.sku())
+}
+
+func appendSKUState(b []byte, e *Event) []byte {
 	sku := &e.SKU
 	policy := &sku.Policy
 	fixed := [...]uint64{uint64(e.At), uint64(sku.Created), uint64(sku.Updated), uint64(sku.OnHand), uint64(e.Units)}
@@ -188,11 +222,10 @@ func AppendSKUEvent(b []byte, e *Event) []byte {
 	if needsFormat5Part {
 		b = policy.AppendFormat5Fields(b)
 	}
-	binary.LittleEndian.PutUint32(b[start-4:], uint32(len(b)-start))
 	return b
 }
 
-func (c *byteReader) readSKUEvent(e *Event) {
+func (c *byteReader) readSKUState(e *Event) {
 	e.At = Millis(c.u64())
 	e.SKU.Created = Millis(c.u64())
 	e.SKU.Updated = Millis(c.u64())
@@ -248,7 +281,11 @@ func (e *Event) decode(kind EventKind, b []byte) error {
 		return nil
 	case kind.IsSKUEvent():
 		c := byteReader{buf: b}
-		c.readSKUEvent(e)
+		if kind.HasSKUState() {
+			c.readSKUState(e)
+		} else {
+			c.readCutoff(e)
+		}
 		if reason := c.finalFailure(); reason != "" {
 			return fmt.Errorf("%w: %s", ErrMalformedEvent, reason)
 		}

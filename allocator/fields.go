@@ -265,7 +265,11 @@ func (c *PutSKU) codeFields(x *coder) {
 	x.sku(&c.SKU)
 	x.policy(&c.Policy)
 	isNegative := c.OnHand < 0
-	x.boolFlags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused, &isNegative)
+	isPlanned := c.PlannedVersion != 0
+	x.boolFlags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused, &isNegative, &isPlanned)
+	if isPlanned {
+		codeNumber(x, &c.PlannedVersion, 1, 1<<64-1)
+	}
 	if isNegative {
 		missing := -c.OnHand
 		codeNumber(x, &missing, 1, MaxQuantity)
@@ -285,7 +289,15 @@ func (c *PutSKU) codeFields(x *coder) {
 
 func (c *SetPaused) codeFields(x *coder) {
 	x.sku(&c.SKU)
-	x.boolFlags(&c.Paused)
+	hasKey := c.Key != Key{}
+	isPlanned := c.PlannedVersion != 0
+	x.boolFlags(&c.Paused, &hasKey, &isPlanned)
+	if hasKey {
+		x.keyWithTime(&c.Key, &c.Fingerprint, &c.KeyTime)
+	}
+	if isPlanned {
+		codeNumber(x, &c.PlannedVersion, 1, 1<<64-1)
+	}
 	if x.hasTrailingPart(c.IfMatch != 0) {
 		codeNumber(x, &c.IfMatch, 1, 1<<64-1)
 		x.fixedUint64(&c.Job)
@@ -462,10 +474,18 @@ func (c *VerifyStateHash) codeFields(x *coder) {
 	x.fixedUint64(&c.Hash)
 }
 
+// countBuyerFlagKey is the bit of a CountBuyerUnits' flags byte that says that a key follows.
+const countBuyerFlagKey = 1 << 1
+
 func (c *CountBuyerUnits) codeFields(x *coder) {
 	x.sku(&c.SKU)
 	x.buyer(&c.Buyer)
-	x.boolFlags(&c.Reset)
+	hasKey := c.Key != Key{}
+	x.boolFlags(&c.Reset, &hasKey)
+	if hasKey {
+		x.keyWithTime(&c.Key, &c.Fingerprint, &c.KeyTime)
+		x.check(c.Reset, "idempotency key on a read")
+	}
 	if x.hasTrailingPart(c.LimitGroup[0] != 0) {
 		x.limitGroup(&c.LimitGroup)
 		x.check(c.LimitGroup[0] != 0, "empty part")
@@ -473,17 +493,13 @@ func (c *CountBuyerUnits) codeFields(x *coder) {
 }
 
 func (c *ResetBuyerCounts) codeFields(x *coder) {
-	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
-	x.check(c.Key != Key{}, "missing idempotency key")
-	codeNumber(x, &c.KeyTime, 0, MaxLogTime)
+	x.keyWithTime(&c.Key, &c.Fingerprint, &c.KeyTime)
 	x.sku(&c.SKU)
 	x.limitGroup(&c.LimitGroup)
 }
 
 func (c *ClearWaitlist) codeFields(x *coder) {
-	x.keyAndFingerprint(&c.Key, &c.Fingerprint)
-	x.check(c.Key != Key{}, "missing idempotency key")
-	codeNumber(x, &c.KeyTime, 0, MaxLogTime)
+	x.keyWithTime(&c.Key, &c.Fingerprint, &c.KeyTime)
 	x.sku(&c.SKU)
 	codeNumber(x, &c.CanceledBefore, 0, MaxOnHand)
 }
@@ -507,6 +523,13 @@ func (c *SetSalesState) codeFields(x *coder) { codeNumber(x, &c.Generation, 0, 1
 func (x *coder) keyAndFingerprint(k *Key, fingerprint *Fingerprint) {
 	x.bytes(k[:])
 	x.fixedUint64((*uint64)(fingerprint))
+}
+
+// keyWithTime encodes or decodes an idempotency key that is not zero, with its fingerprint and its creation time.
+func (x *coder) keyWithTime(k *Key, fingerprint *Fingerprint, keyTime *Millis) {
+	x.keyAndFingerprint(k, fingerprint)
+	x.check(*k != Key{}, "missing idempotency key")
+	codeNumber(x, keyTime, 0, MaxLogTime)
 }
 
 func (x *coder) reservationID(id *ReservationID) {

@@ -91,6 +91,9 @@ func KeyAndBuyerOf(cmd []byte) (key Key, buyer BuyerHash, ok bool) {
 	case KindCountBuyerUnits:
 		c.sku()
 		buyer = c.bytes16()
+		if c.u8()&countBuyerFlagKey != 0 {
+			key = c.bytes16()
+		}
 	default:
 		return key, buyer, false
 	}
@@ -98,7 +101,8 @@ func KeyAndBuyerOf(cmd []byte) (key Key, buyer BuyerHash, ok bool) {
 }
 
 // IdempotencyKeyOf returns a pointer to the key inside an encoded command, without validating the command. It
-// returns nil if the kind of command has no key, and also for JoinWaitlist, SealKey and ShipSoldBefore.
+// returns nil if the kind of command has no key, and also for JoinWaitlist, SealKey, ShipSoldBefore, SetPaused and
+// CountBuyerUnits.
 func IdempotencyKeyOf(cmd []byte) *Key {
 	if len(cmd) <= len(Key{}) || !Kind(cmd[0]).hasIdempotencyKey() {
 		return nil

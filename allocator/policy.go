@@ -77,6 +77,12 @@ func (p *Policy) RequiresFormat5() bool {
 	return p.RestockExpectedAt|p.MaxReservationLifetime != 0 || p.LimitGroup[0] != 0
 }
 
+// RequiresBuyer reports whether a command that takes units of the SKU must name a buyer under the given rules. Since
+// format 12, a per-buyer limit implies BuyerRequired, because a request without a buyer would bypass the limit.
+func (p *Policy) RequiresBuyer(rules RulesVersion) bool {
+	return p.BuyerRequired || p.MaxPerBuyer != 0 && rules >= Rules12
+}
+
 // HasSaleEnded reports whether the sale window has ended at the given time.
 func (p *Policy) HasSaleEnded(now Millis) bool { return p.SaleEnds != 0 && now >= p.SaleEnds }
 

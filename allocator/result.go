@@ -19,7 +19,8 @@ const (
 	CodeSalesNotStopped
 	// CodeReservationNotFound means that the reservation does not exist or has been purged.
 	CodeReservationNotFound
-	// CodeReservationCanceled means that the reservation is already canceled.
+	// CodeReservationCanceled means that the reservation is already canceled. For a shipment, it means that all units were
+	// returned before any had shipped.
 	CodeReservationCanceled
 	// CodeReservationConfirmed means that the reservation is already confirmed.
 	CodeReservationConfirmed
@@ -30,10 +31,10 @@ const (
 	// CodeReturnPeriodOver means that the reservation's return window has ended.
 	CodeReturnPeriodOver
 	// CodeLinesExceedReservation means that a line has more units than the reservation, or a SKU that is not in the
-	// reservation.
+	// reservation. If the command has no lines, it asks for the shipped units of an order that has had no shipment.
 	CodeLinesExceedReservation
-	// CodeReturnSourceRequired means that the reservation is partially shipped, and that the return does not say
-	// whether it concerns shipped or unshipped units.
+	// CodeReturnSourceRequired means that a return could take shipped units, but does not say whether it concerns
+	// shipped or unshipped units.
 	CodeReturnSourceRequired
 	// CodeReservationBackordered means that the whole reservation cannot ship, because some units have not arrived.
 	CodeReservationBackordered

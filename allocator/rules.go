@@ -16,13 +16,15 @@ const (
 	Rules9 RulesVersion = 9
 	// Rules10 is the rules version of format 10. Format 11 has the same rules.
 	Rules10 RulesVersion = 10
+	// Rules12 is the rules version of format 12.
+	Rules12 RulesVersion = 12
 	// NewestRules is the highest version that this release can apply.
-	NewestRules = Rules10
+	NewestRules = Rules12
 )
 
 // RulesOfFormat returns the rules version that a cluster with the given format version uses.
 func RulesOfFormat(format uint8) RulesVersion {
-	for _, rules := range []RulesVersion{Rules10, Rules9, Rules7, Rules6} {
+	for _, rules := range []RulesVersion{Rules12, Rules10, Rules9, Rules7, Rules6} {
 		if format >= uint8(rules) {
 			return rules
 		}
@@ -74,8 +76,16 @@ func (c *MoveStock) RequiredRules() RulesVersion {
 
 // RequiredRules implements VersionedCommand.
 func (c *PutSKU) RequiredRules() RulesVersion {
-	return max(rules6If(c.OnHand < 0), c.Policy.requiredRules())
+	return max(rules6If(c.OnHand < 0), c.Policy.requiredRules(), rules12If(c.PlannedVersion != 0))
 }
+
+// RequiredRules implements VersionedCommand.
+func (c *SetPaused) RequiredRules() RulesVersion {
+	return max(rules6If(c.IfMatch != 0), rules12If(c.Key != Key{} || c.PlannedVersion != 0))
+}
+
+// RequiredRules implements VersionedCommand.
+func (c *CountBuyerUnits) RequiredRules() RulesVersion { return rules12If(c.Key != Key{}) }
 
 // RequiredRules implements VersionedCommand.
 func (c *DeleteSKU) RequiredRules() RulesVersion { return rules6If(c.IfStockStamp != 0) }
@@ -133,6 +143,13 @@ func (p *Policy) requiredRules() RulesVersion {
 // isFormat6Cart reports whether format 5 cannot express a cart.
 func isFormat6Cart(lines, bundles []Line, noBackorder LineSet) bool {
 	return len(lines) > MaxLinesFormat5 || len(bundles) > 0 || len(noBackorder.rest) > 0
+}
+
+func rules12If(required bool) RulesVersion {
+	if required {
+		return Rules12
+	}
+	return 0
 }
 
 func rules7If(required bool) RulesVersion {

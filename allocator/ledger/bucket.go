@@ -175,6 +175,7 @@ type stock struct {
 
 	// numAnchoredFlows counts the flows of the buckets that this shard anchors. It is not part of a snapshot.
 	numAnchoredFlows int
+	guestLimits      guestLimits
 }
 
 func newStock() stock {
@@ -441,8 +442,8 @@ func hashDeletedSKU(name allocator.SKU, incarnation allocator.Millis) uint64 {
 	return container.HashPair(container.HashSeed, hashSKU(name), uint64(incarnation))
 }
 
-// setPolicy replaces a bucket's policy and returns the bucket. It also updates the name index, the limit groups and
-// the list of watched SKUs.
+// setPolicy replaces a bucket's policy and returns the bucket. It also updates the name index, the limit groups, the
+// list of watched SKUs and the guest limits.
 func (s *stock) setPolicy(bucketNo uint32, p allocator.Policy) *bucket {
 	b := s.edit(bucketNo)
 	before := b.nameIndexHash()
@@ -453,5 +454,6 @@ func (s *stock) setPolicy(bucketNo uint32, p allocator.Policy) *bucket {
 		s.byName.Insert(after, bucketNo)
 	}
 	s.updateWatchedList(bucketNo, p.HasOwnMetrics)
+	s.guestLimits.update(bucketNo, b)
 	return b
 }

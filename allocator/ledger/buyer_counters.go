@@ -167,6 +167,17 @@ func (c *buyerCounters) estimateMemory() int64 {
 		c.resets.estimateMemory() + int64(cap(c.grownLines))*grownLineBytes
 }
 
+// readOrResetBuyerCountIdempotently applies an allocator.CountBuyerUnits. Its key outlives the SKU, because this shard
+// may learn of a deletion only after the reset of the SKU's successor.
+func (s *State) readOrResetBuyerCountIdempotently(cmd *allocator.CountBuyerUnits) error {
+	op := idempotentOp{kind: allocator.KindCountBuyerUnits, key: cmd.Key, fingerprint: cmd.Fingerprint, keyTime: cmd.KeyTime, sku: cmd.SKU}
+	op.keyOutlivesSKU = true
+	return s.applyIdempotently(op, func() bool {
+		s.readOrResetBuyerCount(cmd)
+		return s.result.Code != allocator.CodeHomeShardChanged // Shard 0 must not learn a key of another home shard.
+	})
+}
+
 // readOrResetBuyerCount sets the result to the units that count against a buyer's limit for a SKU and its limit
 // group. It also resets the counters if the command asks for that.
 func (s *State) readOrResetBuyerCount(cmd *allocator.CountBuyerUnits) {

@@ -82,6 +82,13 @@ func (s *State) emitSKUEvent(kind allocator.EventKind, bucketNo uint32, change a
 	s.events = allocator.AppendSKUEvent(s.events, &event)
 }
 
+// emitShippedByTime emits an allocator.EventShippedByTime.
+func (s *State) emitShippedByTime(sku allocator.SKU, soldBefore allocator.Millis) {
+	event := allocator.Event{Kind: allocator.EventShippedByTime, At: s.clock.now, SoldBefore: soldBefore}
+	event.SKU.SKU = sku
+	s.events = allocator.AppendSKUEvent(s.events, &event)
+}
+
 // CurrentStateEvents iterates over encoded events that describe the current state. There is one
 // allocator.EventSKUSnapshot for each SKU that this shard anchors, and one allocator.EventReservationSnapshot for each
 // reservation that has a record. It yields the events in chunks, each with its number of events. A chunk is valid until

@@ -98,8 +98,9 @@ func (s *State) planExchange(sale *loadedSale, cmd *allocator.Exchange) (plan ch
 	return plan
 }
 
-// waiveRulesWithinLimitGroup waives the purchase token and the end of the sale for an exchange with WithinLimitGroup. If
-// the exchange adds units in total, or if its SKUs do not share one limit group, it sets a rejection and returns false.
+// waiveRulesWithinLimitGroup waives the purchase token, the end of the sale and the buyer for an exchange with
+// WithinLimitGroup. If the exchange adds units in total, or if its SKUs do not share one limit group, it sets a rejection
+// and returns false.
 //
 // It leaves unknown SKUs and bundles to validateExchange. The command is then proposed again with the SKU's policy or
 // with the bundle's components.
@@ -124,7 +125,7 @@ func (s *State) waiveRulesWithinLimitGroup(plan *changePlan) bool {
 		s.setRejectionDetails("", added, removed)
 		return false
 	}
-	plan.waived = waivers{groups: []allocator.LimitGroup{group}, saleEnd: true}
+	plan.waived = waivers{groups: []allocator.LimitGroup{group}, saleEnd: true, buyer: s.usesRules12()}
 	return true
 }
 

@@ -47,6 +47,12 @@ func (s *State) returnUnitsSoldBeforeReceipts(cmd *allocator.Return) (final bool
 		lines[i].bucket = bucketNo
 		lines[i].Quantity = requested.Quantity
 	}
+	for _, l := range lines {
+		if b := s.stock.at(l.bucket); s.usesRules12() && cmd.From == allocator.FromEither && b.purgedShipped > 0 {
+			s.rejectWithSKU(allocator.CodeReturnSourceRequired, b.sku())
+			return false
+		}
+	}
 	for i := range lines {
 		l := &lines[i]
 		b := s.stock.edit(l.bucket)

@@ -21,6 +21,7 @@ const maxPurchaseTokenClockSkew = allocator.Millis(1000)
 type waivers struct {
 	groups  []allocator.LimitGroup // The SKUs of these limit groups need no purchase token.
 	saleEnd bool                   // Those SKUs can also be taken after their sale has ended.
+	buyer   bool                   // Those SKUs can also be taken without a buyer.
 }
 
 func (w *waivers) waivesToken(policy *allocator.Policy) bool {
@@ -29,6 +30,10 @@ func (w *waivers) waivesToken(policy *allocator.Policy) bool {
 
 func (w *waivers) waivesSaleEnd(policy *allocator.Policy) bool {
 	return w.saleEnd && w.waivesToken(policy)
+}
+
+func (w *waivers) waivesBuyer(policy *allocator.Policy) bool {
+	return w.buyer && w.waivesToken(policy)
 }
 
 // lacksPurchaseToken reports whether a line of a protected SKU needs a token that the command does not have.

@@ -126,7 +126,7 @@ func (s *persistentState) validateLine(
 	switch {
 	case b.policy.RequirePurchaseToken && lacksPurchaseToken(cmd, line, &b.policy) && !waived.waivesToken(&b.policy):
 		return allocator.CodeTokenRequired
-	case b.policy.BuyerRequired && cmd.Buyer == (allocator.BuyerHash{}):
+	case b.policy.RequiresBuyer(s.rules) && cmd.Buyer == (allocator.BuyerHash{}) && !waived.waivesBuyer(&b.policy):
 		return allocator.CodeBuyerRequired
 	case s.isPaused(b):
 		return allocator.CodeSKUPaused

@@ -1,6 +1,10 @@
 package ledger
 
-import "stockade/allocator"
+import (
+	"slices"
+
+	"stockade/allocator"
+)
 
 // applyReturn returns units of a sale, and reports whether the outcome is final. The units become available again,
 // unless they are written off.
@@ -32,21 +36,52 @@ func (s *State) applyReturn(cmd *allocator.Return) (final bool) {
 }
 
 // selectReturnedUnits selects the shipped and the unshipped units that a return takes from each line. It sets a
-// rejection and returns false if the return names more units than a line has. It does the same if a line has both
-// kinds of units and the return does not say which kind it means.
+// rejection and returns false if the return names more units than a line has. It does the same if the return could
+// take shipped units and does not say which kind it means.
 func (s *State) selectReturnedUnits(sale *loadedSale, cmd *allocator.Return) bool {
+	if cmd.From == allocator.FromShipped && len(cmd.Lines) == 0 && s.rejectIfAwaitingFirstShipment(sale) {
+		return false
+	}
 	if misread := s.misreadSaleBeforeRules7(sale); misread != nil && !s.selectFromReturnableUnits(misread, cmd) {
 		return false
 	}
 	return s.selectFromReturnableUnits(sale, cmd)
 }
 
+// rejectIfAwaitingFirstShipment rejects a command for all shipped units of a sale that has units but no shipment, and
+// reports whether it did. Such a command has overtaken the report of the shipment. A success would change nothing, and
+// would spend the key with which the client retries after that report.
+func (s *State) rejectIfAwaitingFirstShipment(sale *loadedSale) bool {
+	if !s.usesRules12() || sale.hasShipment() {
+		return false
+	}
+	for _, l := range sale.lines {
+		if *l.units > 0 {
+			s.rejectExcessQuantity(allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: allocator.Quantity(*l.units)}, 0)
+			return true
+		}
+	}
+	return false
+}
+
+// keepsUntrackedLines reports whether a return cancels the rest of an order of which the buyer keeps shipped goods.
+// Untracked lines, such as a coupon or the postage, then belong to those goods, even if their shipment was never reported.
+func (s *persistentState) keepsUntrackedLines(sale *loadedSale, cmd *allocator.Return) bool {
+	hasShippedGoods := func(l saleLine) bool { return l.shipped > 0 && !s.stock.at(l.bucket).policy.Untracked }
+	cancelsRest := cmd.From == allocator.FromUnshipped && len(cmd.Lines) == 0
+	return cancelsRest && s.usesRules12() && slices.ContainsFunc(sale.lines, hasShippedGoods)
+}
+
 // selectFromReturnableUnits implements selectReturnedUnits for the shipped units that the lines of sale state.
 func (s *State) selectFromReturnableUnits(sale *loadedSale, cmd *allocator.Return) bool {
 	returnable := resize(&s.lineBuf, len(sale.lines))
+	keepsUntracked := s.keepsUntrackedLines(sale, cmd)
 	for i, l := range sale.lines {
-		quantity := returnableUnits(cmd.From, allocator.Quantity(*l.units), l.shipped)
-		returnable[i] = allocator.Line{SKU: s.stock.at(l.bucket).sku(), Quantity: quantity}
+		b := s.stock.at(l.bucket)
+		returnable[i] = allocator.Line{SKU: b.sku()}
+		if !keepsUntracked || !b.policy.Untracked {
+			returnable[i].Quantity = returnableUnits(cmd.From, allocator.Quantity(*l.units), l.shipped)
+		}
 	}
 	returned, ok := s.resolveRequestedQuantities(returnable, cmd.Lines)
 	if !ok {
@@ -56,6 +91,10 @@ func (s *State) selectFromReturnableUnits(sale *loadedSale, cmd *allocator.Retur
 		l, q := &sale.lines[i], returned[i].Quantity
 		unshipped := allocator.Quantity(*l.units) - l.shipped
 		switch {
+		case cmd.From == allocator.FromEither && q > 0 && l.shipped > 0 && s.usesRules12():
+			// The client may mean to cancel the order, and the shipped units would go on sale while the buyer has them.
+			s.rejectWithSKU(allocator.CodeReturnSourceRequired, returnable[i].SKU)
+			return false
 		case cmd.From == allocator.FromShipped, unshipped == 0:
 			l.selectedUnshipped, l.selectedShipped = 0, q
 		case cmd.From == allocator.FromUnshipped, l.shipped == 0, q == 0:

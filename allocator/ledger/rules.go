@@ -49,6 +49,18 @@ import "stockade/allocator"
 //   - A sale can open with a draw, in which each buyer has a turn (draw.go).
 //   - A split can leave some shards inactive (split.go).
 
+// The rules of format 12 differ from those of format 10 as follows:
+//
+//   - A per-buyer limit requires a buyer (reserve.go). An exchange within a limit group needs no buyer (exchange.go).
+//   - A return of all shipped units, or the cancellation of all shipments, is rejected before the first shipment
+//     (returns.go).
+//   - A return that does not name its source cannot take shipped units (returns.go).
+//   - A return of all unshipped units leaves the untracked lines sold while the buyer keeps shipped goods (returns.go).
+//   - The shipment of a canceled order is rejected (ship.go).
+//   - A pause, a resume and the reset of one buyer can have an idempotency key. A change of a policy can have a planned
+//     version (sku.go).
+//   - A shipment by time emits an event (ship.go).
+
 // Rules returns the version of the rules by which the shard applies commands.
 func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }
 
@@ -63,6 +75,9 @@ func (s *persistentState) usesRules9() bool { return s.rules >= allocator.Rules9
 
 // usesRules10 reports whether the rules of format 10 are in effect. Every rule that differs from format 9 must check it.
 func (s *persistentState) usesRules10() bool { return s.rules >= allocator.Rules10 }
+
+// usesRules12 reports whether the rules of format 12 are in effect. Every rule that differs from format 10 must check it.
+func (s *persistentState) usesRules12() bool { return s.rules >= allocator.Rules12 }
 
 // raiseRulesFor raises the rules version to the one that a command requires. Each version includes the earlier ones.
 func (s *State) raiseRulesFor(c allocator.Command) {

@@ -170,6 +170,14 @@ func (sale *loadedSale) hasUnshippedUnits() bool {
 	return slices.ContainsFunc(sale.lines, func(l saleLine) bool { return allocator.Quantity(*l.units) > l.shipped })
 }
 
+// hasShipment reports whether any unit has shipped, even if it was returned afterward. A canceled shipment does not count.
+func (sale *loadedSale) hasShipment() bool {
+	return slices.ContainsFunc(sale.lines, func(l saleLine) bool { return l.shipped > 0 || l.progress.ReturnedAfterShipment > 0 })
+}
+
+// isCanceled reports whether all units were returned before any had shipped.
+func (sale *loadedSale) isCanceled() bool { return !sale.hasUnshippedUnits() && !sale.hasShipment() }
+
 // orderFlags returns the stored flags that mark the sale as a pre-order or as exchanged. It takes them from the first
 // line that has progress, because a line that an exchange has just added has none yet.
 func (sale *loadedSale) orderFlags() uint8 {

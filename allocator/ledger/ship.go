@@ -49,6 +49,10 @@ func (s *State) ship(cmd *allocator.Ship) (final bool) {
 // already counts as shipped because of the shipment cutoff. If the request is invalid, it sets a rejection and
 // returns false.
 func (s *State) selectShippedUnits(sale *loadedSale, requested []allocator.Line) bool {
+	if len(requested) == 0 && s.usesRules12() && sale.isCanceled() { // Its units may have been sold again.
+		s.result.Code = allocator.CodeReservationCanceled
+		return false
+	}
 	// A shipment of an unfilled pre-order must name its lines. Otherwise, a retry would ship units that arrived since.
 	if i := sale.firstBackorderedLine(); i >= 0 && len(requested) == 0 && s.format5Since != 0 {
 		s.result.Code = allocator.CodeReservationBackordered
@@ -180,12 +184,16 @@ func (s *State) onShipmentMessage(bucketNo uint32, change allocator.Quantity, at
 // shipUnitsSoldBefore marks all units of a SKU as shipped that this shard sold before a cutoff time. It stores the
 // cutoff once in the bucket, because there may be millions of such sales.
 func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSoldBefore) {
+	before := min(cmd.Before, s.clock.now) // The cutoff must not cover future sales.
+	if s.usesRules12() {
+		// Even a cutoff that ships nothing emits the event, so that consumers can catch up with cutoffs that had none.
+		s.emitShippedByTime(cmd.SKU, before)
+	}
 	bucketNo, known := s.stock.find(cmd.SKU)
 	if !known {
 		return // This shard has never sold the SKU.
 	}
 	s.ensureReceiptsEnabled()
-	before := min(cmd.Before, s.clock.now) // The cutoff must not cover future sales.
 	q := s.countUnshippedSales(bucketNo, before, s.records.FilterSalesIndex)
 	b := s.stock.edit(bucketNo)
 	if before > s.records.Receipts.PurgedSalesUntil {

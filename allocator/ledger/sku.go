@@ -45,6 +45,35 @@ func (s *State) rejectRemovalBeyondAvailable(shortage allocator.Shortage) {
 	s.result.Shortages = append(s.result.Shortages, shortage)
 }
 
+// rejectIfPlanIsOutdated rejects a command whose sender has planned with another version of the SKU, and reports whether
+// it did. The rejection must not be stored under the idempotency key, because the sender's next plan has the same key.
+func (s *State) rejectIfPlanIsOutdated(sku allocator.SKU, plannedVersion uint64) bool {
+	if plannedVersion == 0 {
+		return false
+	}
+	bucketNo, ok := s.findAnchoredSKUOrReject(sku)
+	if !ok {
+		return true
+	}
+	if s.stock.at(bucketNo).policy.PublicVersion() == plannedVersion {
+		return false
+	}
+	s.rejectWithSKU(allocator.CodePreconditionFailed, sku)
+	return true
+}
+
+// putSKUIdempotently applies an allocator.PutSKU.
+func (s *State) putSKUIdempotently(cmd *allocator.PutSKU) error {
+	op := idempotentOp{kind: allocator.KindPutSKU, key: cmd.Key, fingerprint: cmd.Fingerprint, sku: cmd.SKU}
+	return s.applyIdempotently(op, func() bool {
+		if s.rejectIfPlanIsOutdated(cmd.SKU, cmd.PlannedVersion) {
+			return false
+		}
+		s.putSKU(cmd)
+		return s.finalizeUnlessTransferMayHelp(cmd.ClusterAvailable)
+	})
+}
+
 // putSKU creates a SKU or replaces its policy. A shard that is not the anchor rejects the command as "not found",
 // because the SKU would otherwise have two owners.
 func (s *State) putSKU(cmd *allocator.PutSKU) {
@@ -143,6 +172,19 @@ func (s *State) replacePolicy(bucketNo uint32, cmd *allocator.PutSKU) {
 	}
 	s.settleAvailableUnits(bucketNo) // This can change the version again.
 	s.setPolicyVersionResult(bucketNo)
+}
+
+// setPausedIdempotently applies an allocator.SetPaused. A resume that changes nothing spends its key too, because its
+// retry would otherwise undo a later pause.
+func (s *State) setPausedIdempotently(cmd *allocator.SetPaused) error {
+	op := idempotentOp{kind: allocator.KindSetPaused, key: cmd.Key, fingerprint: cmd.Fingerprint, keyTime: cmd.KeyTime, sku: cmd.SKU}
+	return s.applyIdempotently(op, func() bool {
+		if s.rejectIfPlanIsOutdated(cmd.SKU, cmd.PlannedVersion) {
+			return false
+		}
+		s.setPaused(cmd)
+		return s.finalizeUnlessTransferMayHelp(allocator.ClusterAvailable{})
+	})
 }
 
 func (s *State) setPaused(cmd *allocator.SetPaused) {

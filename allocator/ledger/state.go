@@ -330,11 +330,7 @@ func (s *State) dispatch(c allocator.Command) error {
 		op := reservationOp(allocator.KindCancelShipment, c.ID, c.Key, c.Fingerprint, c.KeyTime)
 		return s.applyIdempotently(op, func() bool { return s.cancelShipment(c) })
 	case *allocator.PutSKU:
-		op := idempotentOp{kind: allocator.KindPutSKU, key: c.Key, fingerprint: c.Fingerprint, sku: c.SKU}
-		return s.applyIdempotently(op, func() bool {
-			s.putSKU(c)
-			return s.finalizeUnlessTransferMayHelp(c.ClusterAvailable)
-		})
+		return s.putSKUIdempotently(c)
 	case *allocator.Restock:
 		op := idempotentOp{kind: allocator.KindRestock, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
 		op.keyOutlivesSKU = c.FollowsReturn
@@ -365,7 +361,7 @@ func (s *State) dispatch(c allocator.Command) error {
 			return s.finalizeUnlessTransferMayHelp(c.ClusterAvailable)
 		})
 	case *allocator.SetPaused:
-		s.setPaused(c)
+		return s.setPausedIdempotently(c)
 	case *allocator.DeleteSKU:
 		s.deleteSKU(c)
 	case *allocator.ReportStockLevel:
@@ -385,7 +381,7 @@ func (s *State) dispatch(c allocator.Command) error {
 	case *allocator.VerifyStateHash:
 		return s.stateHash.verify(*c)
 	case *allocator.CountBuyerUnits:
-		s.readOrResetBuyerCount(c)
+		return s.readOrResetBuyerCountIdempotently(c)
 	case *allocator.ResetBuyerCounts:
 		op := idempotentOp{kind: allocator.KindResetBuyerCounts, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
 		op.keyOutlivesSKU = true

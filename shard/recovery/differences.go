@@ -277,7 +277,7 @@ func (r *Recovery) Totals() (all []Total) {
 		for _, e := range s.eventsAfterState {
 			if sku := e.SKU.SKU; e.Kind == allocator.EventSKUDeleted || e.SKU.Policy.Untracked {
 				delete(totals, sku)
-			} else if e.Kind.IsSKUEvent() {
+			} else if e.Kind.HasSKUState() {
 				totals[sku] = Total{SKU: sku, OnHand: e.SKU.OnHand, Anchor: anchor, Index: e.Position.Index}
 			}
 		}

@@ -328,7 +328,8 @@ func (r *tableReader) isValidRecord(p *Page, rec *Record) bool {
 	case allocator.KindReserve:
 	case allocator.KindChange, allocator.KindExchange, allocator.KindReturn, allocator.KindPutSKU, allocator.KindRestock,
 		allocator.KindAdjust, allocator.KindShip, allocator.KindInventoryCount, allocator.KindMoveStock,
-		allocator.KindCancelShipment, allocator.KindShipSoldBefore, allocator.KindResetBuyerCounts, allocator.KindClearWaitlist:
+		allocator.KindCancelShipment, allocator.KindShipSoldBefore, allocator.KindResetBuyerCounts, allocator.KindClearWaitlist,
+		allocator.KindSetPaused, allocator.KindCountBuyerUnits:
 		return rec.Status == 0 && p.StoredResultOf(rec).Valid() && int(rec.FirstLine.Bucket) <= r.bucketCount
 	default:
 		return false
