@@ -195,6 +195,12 @@ func TestEntryFixtures(t *testing.T) {
 		(&allocator.ReenterOrder{
 			Key: testKey(15), Fingerprint: 1, Buyer: allocator.BuyerHash{1}, BuyerID: "ann", Reference: "order-7", Lines: cartLines(2),
 		}).AppendTo(nil),
+		(&allocator.RaiseRules{To: allocator.Rules12}).AppendTo(nil),
+		(&allocator.PutSKU{Key: testKey(16), Fingerprint: 1, SKU: "tee-red-m", PlannedVersion: 2}).AppendTo(nil),
+		(&allocator.SetPaused{SKU: "tee-red-m", Key: testKey(17), Fingerprint: 1, KeyTime: stamp, PlannedVersion: 3}).AppendTo(nil),
+		(&allocator.CountBuyerUnits{
+			SKU: "tee-red-m", Buyer: allocator.BuyerHash{1}, Reset: true, LimitGroup: tees, Key: testKey(18), Fingerprint: 1, KeyTime: stamp,
+		}).AppendTo(nil),
 	}
 	formattest.ForEachVersionFixture(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all
@@ -209,6 +215,8 @@ func TestEntryFixtures(t *testing.T) {
 			commands = all[:22]
 		case written < format.Version11:
 			commands = all[:26]
+		case written < format.KeyedPolicyChanges:
+			commands = all[:27]
 		}
 		got, decoded := decodeAll(t, b)
 		if got != stamp || len(decoded) != len(commands) {

@@ -53,7 +53,7 @@ func (s *Shard) collectEvents(since time.Time) (covered []events.Range) {
 	isCollected := make(map[events.Position]bool)
 	for e := range s.eventsSince(since, func(found events.Range) { covered = append(covered, found) }) {
 		isAlwaysListed := isStockChange(&e.Event) || e.Kind == allocator.EventBuyerErased
-		changesState := e.Kind.HasSKUState() || e.Reservation.Status == allocator.StatusConfirmed
+		changesState := e.Kind.IsSKUEvent() || e.Reservation.Status == allocator.StatusConfirmed
 		switch {
 		case isCollected[e.Position]:
 		case e.Position.Index > lastInState && (isAlwaysListed || changesState):
