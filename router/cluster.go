@@ -87,8 +87,7 @@ func (r *clusterOps) mergeStatuses(statuses []shardrpc.MemberStatus) api.Cluster
 		ClusterID: config.ID, RetentionSeconds: int64(config.Retention() / time.Second), Format: int(config.Format),
 		Nodes: make([]api.Node, len(statuses)), Shards: make([]api.Shard, r.shardCount),
 	}
-	status.WayBackUntil = upgradeDeadline(config, statuses, r.logTime())
-	status.UpgradePostponed = status.WayBackUntil != 0 && status.WayBackUntil == api.Time(config.UpgradePostponedUntil)
+	describeAutomaticUpgrade(&status, config, statuses, r.logTime())
 	status.RestoredBackupAt = r.RestoredBackupAt()
 	if config.RestoredBackupID != 0 {
 		status.RestoredBackupID = strconv.FormatUint(config.RestoredBackupID, 10)
