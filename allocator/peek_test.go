@@ -31,3 +31,13 @@ func TestEveryCommandKindHasAName(t *testing.T) {
 		seen[name] = true
 	}
 }
+
+// Shard 0 must recognize the retry of a reset that it applied before a split, although the buyer has moved since.
+func TestKeyAndBuyerOfReset(t *testing.T) {
+	for _, want := range []Key{{}, {7}} {
+		reset := CountBuyerUnits{SKU: "a", Buyer: BuyerHash{1}, Reset: true, LimitGroup: NewLimitGroup("shoes"), Key: want}
+		if key, buyer, ok := KeyAndBuyerOf(reset.AppendTo(nil)); key != want || buyer != reset.Buyer || !ok {
+			t.Errorf("KeyAndBuyerOf returned %v, %v and %v, want %v, %v and true", key, buyer, ok, want, reset.Buyer)
+		}
+	}
+}

@@ -32,7 +32,8 @@ func (f *eventTables) applyEvents(t *testing.T, events []byte) {
 		switch {
 		case e.Kind == allocator.EventSKUDeleted:
 			delete(f.skus, e.SKU.SKU)
-		case e.Kind.IsSKUEvent():
+		case e.Kind == allocator.EventShippedByTime:
+		case e.Kind.HasSKUState():
 			f.skus[e.SKU.SKU] = e.SKU
 		case e.Kind == allocator.EventBuyerErased:
 			for id, r := range f.reservations {

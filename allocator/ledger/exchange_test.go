@@ -24,6 +24,7 @@ func TestExchangeAfterPurgeEnforcesBuyerLimit(t *testing.T) {
 	for want, before := range map[allocator.Code]func(*shardFixture, *allocator.Reserve) allocator.ReservationID{
 		// The buyer logs in after reserving, in a cluster with several active shards.
 		allocator.CodeBuyerCountedElsewhere: func(s *shardFixture, c *allocator.Reserve) allocator.ReservationID {
+			c.Buyer, c.BuyerID = allocator.BuyerHash{8}, "session"
 			id := s.mustApply(c).Reservation.ID
 			s.mustApply(&allocator.Change{Key: s.nextKey(), ID: id, NewBuyer: ann, NewBuyerID: "ann", Lines: []allocator.Line{{SKU: s.createSKU("sock", 1, unrestrictedPolicy()), Quantity: 1}}})
 			s.mustApply(&allocator.Confirm{ID: id})

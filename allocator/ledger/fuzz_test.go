@@ -123,6 +123,14 @@ func sampleCommands() []allocator.Command {
 		&allocator.ResetBuyerCounts{Key: allocator.Key{3}, SKU: "a"},
 		&allocator.ResetBuyerCounts{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5, SKU: "a", LimitGroup: scope.LimitGroup},
 		&allocator.ActivateShard{ActiveShards: 2},
+		&allocator.RaiseRules{To: allocator.Rules12},
+		&allocator.PutSKU{Key: allocator.Key{3}, SKU: "a", PlannedVersion: 1, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},
+		&allocator.SetPaused{SKU: "a", PlannedVersion: 1},
+		&allocator.SetPaused{SKU: "a", Key: allocator.Key{3}},
+		&allocator.SetPaused{SKU: "a", IfMatch: 7, Job: 8, Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5, PlannedVersion: 1<<64 - 1},
+		&allocator.CountBuyerUnits{
+			SKU: "a", Buyer: allocator.BuyerHash{2}, Reset: true, LimitGroup: scope.LimitGroup, Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5,
+		},
 		&allocator.ReenterOrder{Key: allocator.Key{1}, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}},
 		&allocator.ReenterOrder{
 			Key: allocator.Key{2}, Fingerprint: 3, Buyer: allocator.BuyerHash{4}, BuyerID: "ann", Reference: "order-7",
@@ -308,6 +316,7 @@ func TestInvalidCommandsAreRejected(t *testing.T) {
 		"no time for returns":   &allocator.SetReturnWindow{},
 		"long time for returns": &allocator.SetReturnWindow{Window: allocator.MaxReturnWindow + 1},
 		"count of no buyer":     &allocator.CountBuyerUnits{SKU: "a"},
+		"read with a key":       &allocator.CountBuyerUnits{SKU: "a", Buyer: allocator.BuyerHash{2}, Key: allocator.Key{3}},
 		"empty restock":         &allocator.Restock{Key: allocator.Key{1}, SKU: "a"},
 		"negative restock":      &allocator.Restock{Key: allocator.Key{1}, SKU: "a", Quantity: -5},
 		"empty adjustment":      &allocator.Adjust{SKU: "a"},
@@ -376,9 +385,12 @@ func sampleSnapshot(t testing.TB, v format.Version) []byte {
 		allocator.StatusConfirmed, allocator.StatusCanceled, allocator.StatusExpired,
 		allocator.StatusConfirmed, allocator.StatusReserved, allocator.StatusReserved,
 	} {
-		s.setStatus(s.reserveUnits(a, 1, byte(buyer)), status)
+		s.setStatus(s.reserveUnits(a, 1, byte(1+buyer)), status)
 	}
-	s.mustApply(&allocator.Reserve{Key: s.nextKey(), Reference: "cart", Lines: []allocator.Line{{SKU: a, Quantity: 2}, {SKU: b, Quantity: 3}}})
+	s.reserveUnits(b, 1, 0)
+	s.mustApply(&allocator.Reserve{
+		Key: s.nextKey(), Buyer: allocator.BuyerHash{1}, Reference: "cart", Lines: []allocator.Line{{SKU: a, Quantity: 2}, {SKU: b, Quantity: 3}},
+	})
 	s.mustApply(&allocator.TransferOut{SKU: a, To: 1, Quantity: 5})
 	s.mustApply(&allocator.SetPaused{SKU: b, Paused: true})
 	s.mustApply(&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: transferMessages(skuAnchoredAt("c", 1), 9)})

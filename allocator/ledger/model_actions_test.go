@@ -312,7 +312,12 @@ func (w *modelCluster) setReturnWindow() {
 
 func (w *modelCluster) countBuyer() {
 	c := &allocator.CountBuyerUnits{SKU: w.drawSKU(), Buyer: allocator.BuyerHash{byte(1 + w.pick(2, "buyer"))}, Reset: w.pick(3, "reset") == 2}
-	w.applyAndCheck(w.pick(len(w.shards), "shard"), c)
+	shard := w.pick(len(w.shards), "shard")
+	if c.Reset && w.shards[shard].model.usesRules12() && w.pick(3, "keyed") > 0 {
+		c.Key = w.newKey()
+		w.keyedCommands = append(w.keyedCommands, c)
+	}
+	w.applyAndCheck(shard, c)
 }
 
 func (w *modelCluster) eraseBuyer() {
@@ -364,7 +369,17 @@ func (w *modelCluster) retryOneOfLast(last int) {
 	case *allocator.PutSKU:
 		again := *c
 		again.Fingerprint += allocator.Fingerprint(other)
+		again.PlannedVersion = w.drawPlannedVersion(c.SKU)
 		w.applyAndCheck(w.anchor(c.SKU), &again)
+	case *allocator.SetPaused:
+		again := *c
+		again.Fingerprint += allocator.Fingerprint(other)
+		again.PlannedVersion = w.drawPlannedVersion(c.SKU)
+		w.applyAndCheck(w.anchor(c.SKU), &again)
+	case *allocator.CountBuyerUnits:
+		again := *c
+		again.Fingerprint += allocator.Fingerprint(other)
+		w.applyAndCheck(w.pick(len(w.shards), "shard"), &again)
 	case *allocator.Restock:
 		again := *c
 		again.Fingerprint += allocator.Fingerprint(other)
@@ -484,15 +499,33 @@ func (w *modelCluster) putSKU() {
 		c.IfMatch = uint64(rapid.IntRange(1, 4).Draw(w.T, "version"))
 	}
 	c.ClusterAvailable = w.drawClusterAvailable(sku)
+	c.PlannedVersion = w.drawPlannedVersion(sku)
 	if c.Key != (allocator.Key{}) {
 		w.keyedCommands = append(w.keyedCommands, c)
 	}
 	w.applyAndCheck(w.anchor(sku), c)
 }
 
+// drawPlannedVersion sometimes draws the current version of a SKU or another one, if the anchor's rules allow that.
+func (w *modelCluster) drawPlannedVersion(sku allocator.SKU) uint64 {
+	m := w.shards[w.anchor(sku)].model
+	if !m.usesRules12() || w.pick(2, "planned") == 0 {
+		return 0
+	}
+	if b := m.buckets[sku]; b != nil && w.pick(3, "outdated") < 2 {
+		return b.Policy.PublicVersion()
+	}
+	return 1
+}
+
 func (w *modelCluster) pause() {
 	sku := w.drawSKU()
-	w.applyAndCheck(w.anchor(sku), &allocator.SetPaused{SKU: sku, Paused: w.pick(4, "paused") == 3})
+	c := &allocator.SetPaused{SKU: sku, Paused: w.pick(4, "paused") == 3, PlannedVersion: w.drawPlannedVersion(sku)}
+	if w.shards[w.anchor(sku)].model.usesRules12() && w.pick(2, "keyed") > 0 {
+		c.Key = w.newKey()
+		w.keyedCommands = append(w.keyedCommands, c)
+	}
+	w.applyAndCheck(w.anchor(sku), c)
 }
 
 // updateStockAlerts proposes the pending stock alerts as a leader would, sometimes with units in other shards.

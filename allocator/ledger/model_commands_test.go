@@ -89,7 +89,7 @@ func (m *model) validateLine(v *rejectionSet, buyer allocator.BuyerHash, l alloc
 
 // validatePolicy checks the rules of a policy that do not depend on other reservations.
 func (m *model) validatePolicy(v *rejectionSet, buyer allocator.BuyerHash, l allocator.Line, p allocator.Policy) {
-	if p.BuyerRequired && buyer == (allocator.BuyerHash{}) {
+	if (p.BuyerRequired || p.MaxPerBuyer > 0 && m.usesRules12()) && buyer == (allocator.BuyerHash{}) {
 		v.reject(allocator.Result{Code: allocator.CodeBuyerRequired, SKU: l.SKU})
 	}
 	if m.isPaused(&p) {

@@ -19,6 +19,8 @@ const (
 func (m *model) usesRules6() bool { return m.rules >= allocator.Rules6 }
 func (m *model) usesRules7() bool { return m.rules >= allocator.Rules7 }
 
+func (m *model) usesRules12() bool { return m.rules >= allocator.Rules12 }
+
 // raiseRulesFor switches to the rules that a command needs.
 func (m *model) raiseRulesFor(cmd allocator.Command) {
 	if requiresFormat5(cmd) {
@@ -187,4 +189,38 @@ func (h *modelReservation) statusNow() allocator.Status {
 // (docs/reference/reservations.md).
 func (h *modelReservation) replaysCurrentState() bool {
 	return h.Revision > 0 || h.hadAlternatives || h.waited || h.m.usesRules6() && h.Status == allocator.StatusConfirmed
+}
+
+// outdatedPlanResult returns the rejection of a change that was planned with another version of its SKU
+// (allocator/DESIGN.md).
+func (m *model) outdatedPlanResult(sku allocator.SKU, plannedVersion uint64) (r allocator.Result, isOutdated bool) {
+	b := m.buckets[sku]
+	if b == nil {
+		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: sku}, plannedVersion != 0
+	}
+	return allocator.Result{Code: allocator.CodePreconditionFailed, SKU: sku}, plannedVersion != 0 && plannedVersion != b.Policy.PublicVersion()
+}
+
+// applyPlanned is applyIdempotently for a change with a planned version, whose conflict is not stored.
+func (m *model) applyPlanned(op modelOp, plannedVersion uint64, got allocator.Result, do func() allocator.Result) allocator.Result {
+	conflict, isOutdated := m.outdatedPlanResult(op.sku, plannedVersion)
+	if isOutdated {
+		op.replayOnly = true
+		do = func() allocator.Result { return conflict }
+	}
+	return m.applyIdempotently(op, got, do)
+}
+
+// earlyReturnResult returns the rejection of a return of all shipped units that precedes the order's first shipment
+// (docs/reference/fulfillment.md).
+func (h *modelReservation) earlyReturnResult(c *allocator.Return) *allocator.Result {
+	if !h.m.usesRules12() || c.From != allocator.FromShipped || len(c.Lines) > 0 || len(h.asRead().Shipped) > 0 {
+		return nil
+	}
+	for _, l := range h.Lines {
+		if l.Quantity > 0 {
+			return &allocator.Result{Code: allocator.CodeLinesExceedReservation, SKU: l.SKU, Requested: l.Quantity}
+		}
+	}
+	return nil
 }

@@ -106,6 +106,9 @@ func (m *model) resultIfReceiptPurged(h *modelReservation, got allocator.Result)
 func (h *modelReservation) selectReturnedUnits(
 	c *allocator.Return,
 ) (unshipped, shipped map[allocator.SKU]allocator.Quantity, refusal *allocator.Result) {
+	if refusal = h.earlyReturnResult(c); refusal != nil {
+		return nil, nil, refusal
+	}
 	has := map[allocator.SKU]allocator.Quantity{}
 	for _, l := range h.Lines {
 		switch c.From {
@@ -126,7 +129,7 @@ func (h *modelReservation) selectReturnedUnits(
 		sent, qty := h.netShipped(l.SKU), back[l.SKU]
 		switch {
 		case c.From == allocator.FromUnshipped || sent == 0 || qty == 0:
-		case c.From == allocator.FromShipped || sent == l.Quantity || qty == l.Quantity:
+		case c.From == allocator.FromShipped || !h.m.usesRules12() && (sent == l.Quantity || qty == l.Quantity):
 			shipped[l.SKU] = min(sent, qty)
 			unshipped[l.SKU] = qty - shipped[l.SKU]
 		default:
@@ -205,6 +208,11 @@ func (m *model) returnUnitsSoldBeforeReceipts(c *allocator.Return) allocator.Res
 		}
 	}
 	for _, l := range c.Lines {
+		if m.usesRules12() && c.From == allocator.FromEither && m.purgedShipped[l.SKU] > 0 {
+			return allocator.Result{Code: allocator.CodeReturnSourceRequired, SKU: l.SKU}
+		}
+	}
+	for _, l := range c.Lines {
 		shipped := min(l.Quantity, m.purgedShipped[l.SKU])
 		m.purgedSold[l.SKU] -= l.Quantity
 		m.purgedShipped[l.SKU] -= shipped
@@ -235,6 +243,9 @@ func (m *model) ship(c *allocator.Ship, got allocator.Result) allocator.Result {
 		return resultWithReservation(h, allocator.CodeReservationNotConfirmed)
 	case m.format5Since == 0 && m.returnWindowExpired(h, got):
 		return show(allocator.Result{Code: allocator.CodeReturnPeriodOver})
+	}
+	if order := h.asRead(); m.usesRules12() && len(c.Lines)+len(order.Shipped)+len(order.Unshipped) == 0 {
+		return show(allocator.Result{Code: allocator.CodeReservationCanceled})
 	}
 	if l, lacks := h.firstBackorderedLine(); lacks && len(c.Lines) == 0 {
 		return show(allocator.Result{Code: allocator.CodeReservationBackordered, SKU: l.SKU, Requested: l.Quantity})

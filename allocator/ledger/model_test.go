@@ -298,7 +298,8 @@ func (m *model) dispatch(cmd allocator.Command, got allocator.Result) allocator.
 	case *allocator.Change:
 		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return finalizeResult(m.change(c), c.ClusterAvailable) })
 	case *allocator.PutSKU:
-		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return finalizeResult(m.putSKU(c), c.ClusterAvailable) })
+		put := func() allocator.Result { return finalizeResult(m.putSKU(c), c.ClusterAvailable) }
+		return m.applyPlanned(newModelOp(c, c.Key, c.Fingerprint), c.PlannedVersion, got, put)
 	case *allocator.Restock:
 		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.restock(c) })
 	case *allocator.Adjust:
@@ -321,7 +322,7 @@ func (m *model) dispatch(cmd allocator.Command, got allocator.Result) allocator.
 	case *allocator.ActivateWaitlistEntry:
 		m.unblockWaitlistEntry(c.ID)
 	case *allocator.CountBuyerUnits:
-		return m.countBuyer(c)
+		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.countBuyer(c) })
 	case *allocator.EraseBuyer:
 		return m.eraseBuyer(c, got)
 	case *allocator.Confirm:
@@ -333,7 +334,7 @@ func (m *model) dispatch(cmd allocator.Command, got allocator.Result) allocator.
 	case *allocator.DeleteSKU:
 		return m.deleteSKU(c)
 	case *allocator.SetPaused:
-		return m.setPaused(c)
+		return m.applyPlanned(newModelOp(c, c.Key, c.Fingerprint), c.PlannedVersion, got, func() allocator.Result { return m.setPaused(c) })
 	case *allocator.ReportStockLevel:
 		return m.updateStockAlertLevel(c)
 	case *allocator.TransferOut:
@@ -366,6 +367,10 @@ func newModelOp(c allocator.Command, k allocator.Key, b allocator.Fingerprint) m
 	case *allocator.Change:
 		r.hasAlternatives, r.id = c.HasAlternatives, c.ID
 	case *allocator.PutSKU:
+		r.sku = c.SKU
+	case *allocator.SetPaused:
+		r.sku = c.SKU
+	case *allocator.CountBuyerUnits:
 		r.sku = c.SKU
 	case *allocator.Restock:
 		r.sku = c.SKU
@@ -443,7 +448,7 @@ func (m *model) applyIdempotently(k modelOp, got allocator.Result, do func() all
 	if keep && k.key != (allocator.Key{}) {
 		rec := &modelRecord{kind: k.kind, body: k.body, result: r}
 		rec.result.At = m.now
-		if m.returnWindow != 0 && k.kind != allocator.KindShipSoldBefore {
+		if m.returnWindow != 0 && k.kind != allocator.KindShipSoldBefore && k.kind != allocator.KindCountBuyerUnits {
 			rec.bucket = m.buckets[k.sku]
 		}
 		if k.kind.CreatesReservation() {

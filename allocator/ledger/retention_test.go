@@ -150,7 +150,7 @@ func TestBuyerLimitOutlivesRecords(t *testing.T) {
 	bought := s.reserveUnits(a, 3, 1)
 	s.mustApply(&allocator.Confirm{ID: bought})
 	for range 600 {
-		s.mustApply(&allocator.Cancel{ID: s.reserveUnits(a, 1, 0)})
+		s.mustApply(&allocator.Cancel{ID: s.reserveUnits(a, 1, 2)})
 	}
 	s.advanceTime(3*fixtureRetention, 10)
 	if _, ok := s.ReservationFromRecord(bought); ok {

@@ -125,8 +125,11 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 			Booked: allocator.Quantity(a.number("booked")), ClusterAvailable: a.left(),
 		}
 	},
-	"count": func(sc *script, a *arguments) allocator.Command { // SKU buyer= group= [reset]
-		return &allocator.CountBuyerUnits{SKU: allocator.SKU(a.bare[0]), Buyer: key16(a.text("buyer")), Reset: a.flag("reset"), LimitGroup: a.limitGroup()}
+	"count": func(sc *script, a *arguments) allocator.Command { // SKU buyer= group= [reset] key= body=
+		return &allocator.CountBuyerUnits{
+			SKU: allocator.SKU(a.bare[0]), Buyer: key16(a.text("buyer")), Reset: a.flag("reset"), LimitGroup: a.limitGroup(),
+			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")),
+		}
 	},
 	"reset": func(_ *script, a *arguments) allocator.Command { // SKU key= group=
 		return &allocator.ResetBuyerCounts{Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), LimitGroup: a.limitGroup()}
@@ -143,6 +146,7 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]),
 			HasOnHand: create, OnHand: allocator.Quantity(a.number("on_hand")), IfNoneMatch: a.flag("none-match"),
 			IfMatch: uint64(a.number("match")), Policy: a.policy(), Metadata: []byte(a.text("metadata")),
+			PlannedVersion: uint64(a.number("planned")),
 		}
 	},
 	"delete": func(sc *script, a *arguments) allocator.Command {
@@ -158,8 +162,11 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"pause": func(sc *script, a *arguments) allocator.Command {
 		return &allocator.SetPaused{SKU: allocator.SKU(a.bare[0]), Paused: true, IfMatch: uint64(a.number("match")), Job: uint64(a.number("job"))}
 	},
-	"resume": func(sc *script, a *arguments) allocator.Command {
-		return &allocator.SetPaused{SKU: allocator.SKU(a.bare[0])}
+	"resume": func(sc *script, a *arguments) allocator.Command { // SKU key= body= planned=
+		return &allocator.SetPaused{
+			SKU: allocator.SKU(a.bare[0]), Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")),
+			PlannedVersion: uint64(a.number("planned")),
+		}
 	},
 	"restock": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at=
 		return &allocator.Restock{Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Quantity: allocator.Quantity(a.number("n")), At: allocator.Millis(a.number("at")), KeyTime: allocator.Millis(a.number("keytime"))}
@@ -231,6 +238,7 @@ func (a *arguments) policy() allocator.Policy {
 	}
 	p.LimitGroup = a.limitGroup()
 	p.Untracked = a.flag("untracked")
+	p.BuyerRequired = a.flag("buyer_required")
 	p.DrawLength = allocator.Millis(a.number("draw"))
 	if a.flag("reject") {
 		p.LateConfirm = allocator.LateConfirmReject
@@ -439,7 +447,7 @@ var eventNames = map[allocator.EventKind]string{
 	allocator.EventConfirmed: "confirmed", allocator.EventCanceled: "canceled", allocator.EventExpired: "expired", allocator.EventReturned: "returned", allocator.EventReturnedAfterPurge: "returned late",
 	allocator.EventRestocked: "restocked", allocator.EventAdjusted: "adjusted", allocator.EventSKUShipped: "sku shipped", allocator.EventStockCounted: "counted", allocator.EventShipped: "shipped",
 	allocator.EventShippedAfterPurge: "shipped late", allocator.EventPreorderReady: "ready", allocator.EventSKUChanged: "sku changed",
-	allocator.EventShipmentCanceled: "shipment canceled",
+	allocator.EventShipmentCanceled: "shipment canceled", allocator.EventShippedByTime: "shipped by time",
 }
 
 func (sc *script) events(*arguments) string {
@@ -449,6 +457,8 @@ func (sc *script) events(*arguments) string {
 		case err != nil:
 			return err.Error()
 		case name == "":
+		case e.Kind == allocator.EventShippedByTime:
+			text += fmt.Sprintf(" %s(%s before %d)", name, e.SKU.SKU, e.SoldBefore)
 		case e.Kind.IsSKUEvent():
 			text += fmt.Sprintf(" %s(%s %+d, %s)", name, e.SKU.SKU, e.Units, printStock(e.SKU.SKUStock))
 		default:

@@ -136,7 +136,7 @@ func TestExhaustedSKUOnlyCompletesItsOrders(t *testing.T) {
 	s.mustApply(&allocator.SetSalesState{Generation: 2})
 	s.mustApply(&allocator.Confirm{ID: open})
 	s.mustApply(&allocator.Ship{ID: open})
-	s.mustApply(&allocator.Return{Key: s.nextKey(), ID: open})
+	s.mustApply(&allocator.Return{Key: s.nextKey(), ID: open, AllowPurged: true, From: allocator.FromShipped})
 	s.mustApply(&allocator.SetPaused{SKU: sku, Paused: true})
 	s.mustApply(&allocator.DeleteSKU{SKU: sku})
 	s.reserveUnits(s.createSKU("bolt", 10, unrestrictedPolicy()), 1, 0)

@@ -44,8 +44,10 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 	cancel := func(s *shardFixture, r id) { s.mustApply(&allocator.Cancel{ID: r}) }
 	expire := func(s *shardFixture, _ id) { s.begin(s.LogTime() + 5000) }
 	ship := func(s *shardFixture, r id) { s.mustApply(&allocator.Ship{Key: s.nextKey(), ID: r}) }
-	giveBack := func(s *shardFixture, r id) {
-		s.mustApply(&allocator.Return{Key: s.nextKey(), ID: r, Lines: hats(2), AllowPurged: true})
+	giveBack := func(from allocator.ReturnSource) func(*shardFixture, id) {
+		return func(s *shardFixture, r id) {
+			s.mustApply(&allocator.Return{Key: s.nextKey(), ID: r, Lines: hats(2), AllowPurged: true, From: from})
+		}
 	}
 	waitForFour := func(s *shardFixture, _ id) {
 		s.reserveUnits("hat", 2, 0)
@@ -66,8 +68,8 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 		"cancel after expiry": {steps{expire, cancel}, changeTotals{}},
 		"late confirm":        {steps{expire, confirm}, changeTotals{"hat": {Reserved: 3, Sold: 3}}},
 		"shipment":            {steps{confirm, ship}, changeTotals{"hat": {RemovedFromCommitted: 3, OnHandDelta: -3}}},
-		"unshipped return":    {steps{confirm, giveBack}, changeTotals{"hat": {Returned: 2, RemovedFromCommitted: 2}}},
-		"shipped return":      {steps{confirm, ship, giveBack}, changeTotals{"hat": {Returned: 2, OnHandDelta: 2}}},
+		"unshipped return":    {steps{confirm, giveBack(allocator.FromUnshipped)}, changeTotals{"hat": {Returned: 2, RemovedFromCommitted: 2}}},
+		"shipped return":      {steps{confirm, ship, giveBack(allocator.FromShipped)}, changeTotals{"hat": {Returned: 2, OnHandDelta: 2}}},
 		"set aside":           {steps{waitForFour, restock}, changeTotals{"hat": {WaitlistSetAsideDelta: 2, OnHandDelta: 2}}},
 		"waitlist offer":      {steps{waitForFour, restock, restock}, changeTotals{"hat": {Reserved: 4, WaitlistSetAsideDelta: -2, OnHandDelta: 2}}},
 		"partial confirm": {

@@ -69,7 +69,7 @@ func TestViewCostsLittleWhileOldOrdersChange(t *testing.T) {
 	stateBytes := heapsize.Live() - empty
 	view := state.Freeze()
 	for order := 0; order < orders; order += 50 {
-		applyOK(t, state, &allocator.Return{Key: orderKey('r', order), ID: ids[order], AllowPurged: true})
+		applyOK(t, state, &allocator.Return{Key: orderKey('r', order), ID: ids[order], AllowPurged: true, From: allocator.FromShipped})
 	}
 	withView := heapsize.Live()
 	var frozen bytes.Buffer

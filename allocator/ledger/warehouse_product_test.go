@@ -87,6 +87,10 @@ func (h *warehouse) exchange() {
 		if has := h.buyerUnitsInGroup(o.buyer, r.SKU, true); len(h.shards) == 1 && !h.hasUnreportedEvents(nil) && has+grows <= r.Limit {
 			h.failf(string(r.SKU), "%s was rejected, although its buyer has only %d units of the limit of %d", o.name, has, r.Limit)
 		}
+	case allocator.CodeBuyerRequired:
+		if o.buyer != (allocator.BuyerHash{}) || more[r.SKU] == 0 {
+			h.failf(o.name, "the exchange requires a buyer for %s, although the order has one or adds no such unit", r.SKU)
+		}
 	case allocator.CodeExchangeExceedsCartLimits:
 		skus := maps.Clone(more)
 		for _, l := range h.readReservation(o).Lines {

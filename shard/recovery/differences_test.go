@@ -30,3 +30,16 @@ func TestErasureThatOneShardLacks(t *testing.T) {
 		t.Errorf("the erasures are %v, want %v", got, want)
 	}
 }
+
+// The event of a shipment by time has no stock levels, so it must not replace the total from an earlier event.
+func TestTotalAfterShipmentByTime(t *testing.T) {
+	var restock, shipment events.Event
+	restock.Kind = allocator.EventRestocked
+	restock.SKU.SKU, restock.SKU.OnHand = "hat", 5
+	shipment.Kind = allocator.EventShippedByTime
+	shipment.SKU.SKU = "hat"
+	r := Recovery{Cluster: &clusterconfig.Cluster{Shards: 1}, Shards: []Shard{{eventsAfterState: []events.Event{restock, shipment}}}}
+	if got, want := r.Totals(), []Total{{SKU: "hat", OnHand: 5}}; !slices.Equal(got, want) {
+		t.Errorf("the totals are %v, want %v", got, want)
+	}
+}

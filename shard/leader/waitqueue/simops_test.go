@@ -36,7 +36,7 @@ func (o *order) keyOf(kind byte) allocator.Key {
 }
 
 // rejectionOutcomes lists the outcomes that mean that a request had no effect.
-var rejectionOutcomes = map[string]bool{"out of stock": true, "paused": true, "limited": true, "reused": true}
+var rejectionOutcomes = map[string]bool{"out of stock": true, "paused": true, "limited": true, "no buyer": true, "reused": true}
 
 // addsAvailableUnits lists the commands that can make more units available in the cluster. A transfer does not,
 // because its units were available before.
@@ -330,6 +330,11 @@ func (sh *simShard) checkPolicyRejection(o *order, r allocator.Result) {
 			sh.sim.violation = o.label(fmt.Sprintf("was rejected for the per-buyer limit of %s, but is within it", r.SKU))()
 		}
 		sh.reject(o, "limited")
+	case allocator.CodeBuyerRequired:
+		if !o.lacksRequiredBuyer() {
+			sh.sim.violation = o.label("was rejected for lacking a buyer, but has one or needs none")()
+		}
+		sh.reject(o, "no buyer")
 	case allocator.CodeKeyReused:
 		sh.sim.counts.reused++
 		if o.rival == nil || o.rival.reservation == (allocator.ReservationID{}) {

@@ -31,11 +31,19 @@ func (o *order) recordReservation(r allocator.Result) {
 	if r.Replayed {
 		o.home.sim.violation = o.label("got a replay, want a new reservation")()
 	}
+	if o.lacksRequiredBuyer() {
+		o.home.sim.violation = o.label("was served without the buyer that the limit requires")()
+	}
 	for _, l := range v.Lines {
-		if limit := o.home.sim.plan.buyerLimit; limit > 0 && o.buyer != (allocator.BuyerHash{}) && o.home.sim.buyerUnits(o, l.SKU)+l.Quantity > limit {
+		if limit := o.home.sim.plan.buyerLimit; limit > 0 && o.home.sim.buyerUnits(o, l.SKU)+l.Quantity > limit {
 			o.home.sim.violation = o.label("was served beyond the per-buyer limit")()
 		}
 	}
+}
+
+// lacksRequiredBuyer reports whether an order has no buyer although the SKUs have a per-buyer limit.
+func (o *order) lacksRequiredBuyer() bool {
+	return o.home.sim.plan.buyerLimit > 0 && o.buyer == (allocator.BuyerHash{})
 }
 
 // reservationShard returns the shard that stores an order's reservation.
