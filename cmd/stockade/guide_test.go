@@ -30,6 +30,7 @@ func TestGuideExamples(t *testing.T) {
 		{page: "selling/migration.md", check: checkMigrationGuide},
 		{page: "selling/carts.md"},
 		{page: "selling/locations.md"},
+		{page: "selling/quotas.md", check: checkQuotaGuide},
 		{page: "selling/orders.md"},
 		{page: "selling/waitlists.md", check: checkWaitlistGuide},
 		{page: "selling/waiting-room.md"},

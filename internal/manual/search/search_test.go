@@ -68,6 +68,7 @@ func TestEverydayPhrases(t *testing.T) {
 		"import a spreadsheet":            "staff/imports.md",
 		"sell from more than 1 warehouse": "selling/locations.md",
 		"multiple items in a cart":        "selling/carts.md",
+		"limit the uses of a coupon":      "selling/quotas.md",
 		"who changed stock":               "staff/console.md",
 		"raffle pick winners":             "staff/console.md",
 		"delete SKU":                      "staff/console.md",
