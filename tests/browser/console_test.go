@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -809,6 +810,9 @@ func (b *browser) callAPI(method, url, body string, into any) {
 		t.Fatal(err)
 	}
 	r.Header.Set("X-Timeout-Ms", requestTimeoutMs)
+	if strings.HasSuffix(url, "/adjust") || strings.HasSuffix(url, "/waitlist") { // These routes require a key.
+		r.Header.Set("Idempotency-Key", rand.Text())
+	}
 	if body != "" {
 		r.Header.Set("Content-Type", "application/json")
 	}

@@ -5,60 +5,50 @@ import (
 	"time"
 )
 
-// waitForBypassWarning waits until the element that matches a selector does or does not warn about a per-buyer limit
-// that needs no buyer ID.
-func (b *browser) waitForBypassWarning(selector string, want bool) {
-	b.t.Helper()
-	const warning = "without a buyer ID bypass the per-buyer limit"
-	b.waitFor(fmt.Sprintf(`document.querySelector(%q).innerText.includes(%q) === %t`, selector, warning, want))
-}
-
-// checkBuyerRequiredWarnings sets a per-buyer limit in each way. The page must warn unless a buyer ID is required.
-func (b *browser) checkBuyerRequiredWarnings() {
-	const dialog, requireBuyer = "dialog[open]", "dialog [name=buyer_required]"
+// checkLimitRequiresBuyer sets a per-buyer limit in each dialog. A limit needs no further option to require a buyer ID.
+func (b *browser) checkLimitRequiresBuyer() {
 	b.visit("/#/skus", skuListReady)
 	b.clickButton("Create SKU")
 	b.fill("dialog [name=sku]", "boot-1")
 	b.fill("dialog [name=on_hand]", "5")
-	b.waitForBypassWarning(dialog, false)
 	b.fill("dialog [name=most]", "2")
-	b.waitForBypassWarning(dialog, true)
-	b.screenshotViewport("light-create-warning")
-	b.click(requireBuyer)
-	b.waitForBypassWarning(dialog, false)
+	b.waitForText("every reservation needs a buyer ID")
+	b.screenshotViewport("light-create-limit")
 	b.clickButton("Create")
-	b.waitFor(`document.querySelector('.policy').textContent.includes('Require a buyer IDYes')`)
-	b.waitForBypassWarning("main", false)
+	b.waitFor(`document.querySelector('.policy')?.textContent.includes('Max per buyer2')`)
+
+	b.clickButton("Set limit")
+	b.fill("dialog [name=most]", "3")
+	b.waitForText("every reservation needs a buyer ID")
+	b.screenshotViewport("light-set-limit")
+	b.clickButton("Save")
+	b.waitFor(`document.querySelector('.policy').textContent.includes('Max per buyer3')`)
 
 	b.clickButton("Edit policy")
-	b.waitForBypassWarning(dialog, false)
-	b.click(requireBuyer)
-	b.waitForBypassWarning(dialog, true)
-	b.screenshotViewport("light-policy-warning")
-	b.checkAccessibility("the warning about a buyer ID")
+	b.click("dialog [name=buyer_required]")
+	b.screenshotViewport("light-policy-buyer")
+	b.checkAccessibility("the option that requires a buyer ID")
 	b.clickButton("Save")
-	b.waitForBypassWarning("main", true)
-	b.screenshotViewport("light-sku-warning")
+	b.waitFor(`document.querySelector('.policy').textContent.includes('Require a buyer IDYes')`)
+}
 
-	b.visit("/#/skus?search=boot-", skuListReady)
-	b.uploadFile("boots.csv", "sku,qty,max_per_buyer\nboot-2,5,1\n")
-	b.waitForBypassWarning(".warnings", true)
-	b.importOneNewSKU()
-	b.searchSKUs("boot-", 2)
-	b.selectShownSKUs()
-	b.chooseFromMenu(".chosen", "Set limit")
-	b.fill("dialog [name=most]", "3")
-	b.click("dialog [value=each]")
-	b.waitForBypassWarning(dialog, true)
-	b.screenshotViewport("light-limit-warning")
-	b.click("dialog [name=none]")
-	b.waitForBypassWarning(dialog, false)
-	b.click("dialog [name=none]")
-	b.click(requireBuyer)
+// checkRetriedPolicyChange loses the response to a policy change. Saving again must replay the change, although the version
+// in the dialog is then outdated.
+func (b *browser) checkRetriedPolicyChange() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/boot-2", `{"on_hand":5}`, nil)
+	b.visit("/#/sku/boot-2", `document.querySelector('h1')?.textContent === 'boot-2' && document.querySelector('.policy dd')`)
+	b.clickButton("Edit policy")
+	b.fill("dialog [name=max_per_buyer]", "4")
+	eval[any](b, `{ const send = fetch; window.fetch = async (path, how) => {
+		const response = await send(path, how);
+		if (how?.method !== 'PATCH') return response;
+		window.fetch = send;
+		throw new TypeError('The response was lost.');
+	} } 0`)
 	b.clickButton("Save")
-	b.waitForMessage("2 SKUs limited to 3 per buyer")
-	b.waitFor(`fetch('v1/skus?prefix=boot-').then((response) => response.json())
-		.then(({data}) => data.filter((sku) => sku.buyer_required).length === 2)`)
+	b.waitFor(`document.querySelector('dialog[open] [role=alert]').textContent !== ''`)
+	b.clickButton("Save")
+	b.waitForMessage("Policy saved.")
 }
 
 // checkLimitScope gives each answer to the question about a limit for several SKUs. Ann has reserved one size, which

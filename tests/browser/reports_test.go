@@ -27,7 +27,7 @@ func (b *browser) checkOrderLookup() {
 	paid := b.mustReserve(anna + `"quantity":2,"reference":"W-10024"}`)
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/confirm", "", nil)
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/ship", "", nil)
-	b.mustReserve(`{"sku":"scarf","quantity":2,"reference":"order-4711"}`)
+	b.mustReserve(`{"sku":"scarf","quantity":2,"reference":"order-4711","buyer_id":"caller"}`)
 	for _, c := range [][2]string{
 		{"#w-10023", "Expired without confirmation"}, {"w-10024", "Shipped: 2 × scarf"}, {strings.ToUpper(paid), "Confirmed"}, {"Mueller, Anna", "W-10024"}, {"w 10023", "Expired"},
 		{"W-99", "The order may still be valid. Try the exact buyer ID"}, {"order-4711", "2 units reserved"},

@@ -5,7 +5,6 @@
 // A target of several SKUs has their summaries, if the page has loaded them all. A limit group also has its SKUs as members, and the
 // settings on which they agree as shared. Its dialogs list the SKUs (sku-choice.js).
 import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, skuLink, text, units, when} from './ui.js';
-import {buyerRequiredOption} from './buyer-required.js';
 import {askToDelete} from './delete-dialog.js';
 import {importDelivery} from './delivery.js';
 import {PAUSE_DURING_DRAW, drawChange, drawField, isDrawing} from './draw.js';
@@ -126,7 +125,10 @@ const reportChange = (target, act, done) => ({
   },
 });
 
-const sendChange = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, key, reportChange(target, act, done))
+// keyFor returns a key for a resume or a policy change, whose retry must not revert a later change by someone else.
+const keyFor = (act) => (act.paused === false || act.rules ? newKey() : null);
+
+const sendChange = (target, act, done, key = keyFor(act)) => begin('v1/bulk', {...target.select, ...act}, key, reportChange(target, act, done))
   .catch((error) => (act.paused ? throwFailedStop(error) : Promise.reject(error)));
 
 const RESTOCK_TIME = {label: 'Happened at', hint: 'When the units arrived or were lost. Leave this empty if that was just now.', question: 'Did the delivery or the loss happen'};
@@ -205,11 +207,10 @@ function restock(whole) {
   });
 }
 
-// limit sets the per-buyer limit. For several SKUs, a cleared "Require a buyer ID" keeps the setting of each SKU.
+// limit sets the per-buyer limit.
 function limit(whole) {
   const target = withSKUChoice(whole, 'SKUs to change');
   const current = target.one ?? target.shared;
-  const wasRequired = Boolean(current?.buyer_required);
   const noLimit = el('input', {name: 'none', type: 'checkbox'});
   const limitField = el('div.limit', {},
     field(POLICY_LABELS.max_per_buyer, {name: 'most', type: 'number', min: 1, value: current?.max_per_buyer || ''}),
@@ -218,19 +219,17 @@ function limit(whole) {
   const scopeOfOne = group ? `Units of all SKUs in the limit group ${group} count toward it.` : 'Only units of this SKU count toward it.';
   ask({
     title: `Set per-buyer limit for ${target.name}`, send: 'Save',
-    text: `The limit is the most units that one buyer can reserve and buy. ${current ? scopeOfOne : ''}`,
+    text: `The limit is the most units that one buyer can reserve and buy. ${current ? scopeOfOne : ''} With a limit, every reservation needs a buyer ID.`,
     fields: [
       limitField,
       current ? null : limitScopeQuestion(noLimit, target.summaries),
-      buyerRequiredOption(limitField, {isChecked: wasRequired, forSeveralSKUs: current?.buyer_required === undefined}),
       target.choice,
     ],
-    done({most, none, buyer_required: isRequired, ...answer}) {
+    done({most, none, ...answer}) {
       if (!most && !none) throw new Error('Enter a limit, or select “No limit”.');
       const scope = limitScopeChange(answer);
       // A SKU without a limit cannot be in a limit group.
       const rules = none ? {max_per_buyer: null, limit_group: null} : {max_per_buyer: Number(most), ...scope.rules};
-      if (Boolean(isRequired) !== wasRequired) rules.buyer_required = Boolean(isRequired);
       return change(target, {rules}, none ? 'updated: per-buyer limit removed' : `limited to ${count(Number(most))} per buyer${scope.suffix}`);
     },
   });
@@ -261,9 +260,9 @@ async function endNow(/** @type {{select: object}} */ target) {
     if (skus.length === 0) return report.onDone(ended);
     const rules = {sale_ends_at: new Date(now - CALL_OFF_MARGIN_MS).toISOString(), sale_starts_at: null, draw_seconds: null};
     const onDone = (calledOff) => reportChange(target, end, describeCallOff(ended, calledOff)).onDone(addResults(ended, calledOff));
-    return begin('v1/bulk', {skus, rules}, null, {...report, onDone}).catch((error) => say(error.message, true));
+    return begin('v1/bulk', {skus, rules}, newKey(), {...report, onDone}).catch((error) => say(error.message, true));
   }
-  return begin('v1/bulk', {...target.select, ...end}, null, {...report, onDone: callOffScheduled});
+  return begin('v1/bulk', {...target.select, ...end}, newKey(), {...report, onDone: callOffScheduled});
 }
 
 // describeCallOff returns the words after the changed SKUs, for the results of the two requests of endNow.

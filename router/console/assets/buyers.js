@@ -1,6 +1,6 @@
 // The buyers of the orders that a search has found, with their limits and the actions for them. IDs that differ in letter
 // case belong to different buyers, so everything here uses only an order's exact buyer ID.
-import {ask, count, el, json, request, say, skuLink, skuPath, units} from './ui.js';
+import {ask, count, el, json, newKey, request, say, skuLink, skuPath, units} from './ui.js';
 
 const MAX_BUYERS = 12;
 const MAX_SKUS_PER_BUYER = 12;
@@ -48,13 +48,14 @@ function limitLine(buyer, limit, onChange) {
 
 function askReset(buyer, limit, onChange) {
   const allowed = units(limit.max_per_buyer, 'more unit');
+  const headers = {'Idempotency-Key': newKey()};
   ask({
     title: `Reset the limit for ${buyer}?`,
     text: `Earlier orders stop counting toward this buyer’s limit for ${limit.sku}, so the buyer can buy up to ${allowed}. ` +
       'Other buyers are not affected.',
     send: 'Reset',
     async done() {
-      await request('DELETE', limitPath(limit.sku, buyer));
+      await request('DELETE', limitPath(limit.sku, buyer), {headers});
       say(`Limit reset. ${buyer} can buy ${allowed}.`);
       onChange();
     },

@@ -7,7 +7,7 @@ import {el, units} from './ui.js';
 
 /**
  * @typedef {{sku: string, name?: string, metadata?: {name?: unknown}, paused: boolean, available: number, reserved: number,
- *   committed: number, in_transit: number, on_hand: number, max_per_buyer: number, buyer_required: boolean, limit_group?: string,
+ *   committed: number, in_transit: number, on_hand: number, max_per_buyer: number, limit_group?: string,
  *   sale_starts_at?: string, sale_ends_at?: string, draw_seconds?: number, tracked?: boolean, waiting?: number}} Member
  */
 /** @typedef {{name: string, data: Member[], size: number, truncated: boolean}} Group */
@@ -16,7 +16,7 @@ import {el, units} from './ui.js';
 export const MAX_GROUP_NAME_BYTES = 48;
 
 /** @type {(keyof Member)[]} */
-const DIALOG_FIELDS = ['max_per_buyer', 'buyer_required', 'sale_starts_at', 'sale_ends_at', 'draw_seconds'];
+const DIALOG_FIELDS = ['max_per_buyer', 'sale_starts_at', 'sale_ends_at', 'draw_seconds'];
 
 export const groupSaleLink = (/** @type {string} */ name) => `#/group/${encodeURIComponent(name)}`;
 export const groupListLink = (/** @type {string} */ name) => withParameters('#/skus', {search: name});

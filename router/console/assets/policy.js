@@ -1,5 +1,4 @@
 // The display and the form of a SKU's policy, which are built from the generated list of its fields.
-import {buyerRequiredOption} from './buyer-required.js';
 import {drawEnd} from './draw.js';
 import {POLICY_FIELDS} from './policy-fields.js';
 import {NOT_TRACKED, count, duration, el, field, isTracked, local, when} from './ui.js';
@@ -57,9 +56,7 @@ function policyInput(/** @type {PolicyField} */ {name, kind, inputLabel, hint, c
 
 // policyInputs returns an input for each field that a SKU can have.
 export function policyInputs(/** @type {SKU} */ sku) {
-  const inputs = Object.fromEntries(POLICY_FIELDS.map((f) => [f.name, policyInput(f, sku[f.name])]));
-  inputs.buyer_required = buyerRequiredOption(inputs.max_per_buyer, {isChecked: sku.buyer_required});
-  return fieldsOf(sku).map((f) => inputs[f.name]);
+  return fieldsOf(sku).map((f) => policyInput(f, sku[f.name]));
 }
 
 // parseTime returns the stored time unless the user has edited it. An input has neither milliseconds nor a UTC offset,

@@ -1,9 +1,8 @@
 // One SKU: what is left, where its units are, its rules, and what buyers hold.
-import {ask, attempt, count, duration, el, field, json, keyed, say, skuLink, skuPath, stamp, text, units, when} from './ui.js';
+import {ask, attempt, count, duration, el, field, json, keyed, newKey, say, skuLink, skuPath, stamp, text, units, when} from './ui.js';
 import {buttons, single} from './actions.js';
 import {link} from './after.js';
 import {bucketsPanel, placeBuckets} from './buckets.js';
-import {BYPASS_WARNING, REQUIRE_BUYER} from './buyer-required.js';
 import {release} from './find.js';
 import {groupSaleLink} from './limit-group.js';
 import {entryCount, nextDropButtons} from './next-drop.js';
@@ -80,11 +79,9 @@ function policy(name) {
   let now;
   const edit = el('button.as-staff', {onclick: () => ask(rules(name, now))}, 'Edit policy');
   const nextDrop = nextDropButtons();
-  const bypassWarning = el('p.notice.warning', {}, BYPASS_WARNING, el('span.as-staff', {}, ` To reject them, click “Edit policy” and select “${REQUIRE_BUYER}”.`));
-  return {element: el('section', {}, el('h2', {}, 'Policy'), list, bypassWarning, el('p.actions', {}, edit, ...nextDrop.elements)), update(sku) {
+  return {element: el('section', {}, el('h2', {}, 'Policy'), list, el('p.actions', {}, edit, ...nextDrop.elements)), update(sku) {
     now = sku;
     nextDrop.update(sku);
-    bypassWarning.hidden = !sku.max_per_buyer || sku.buyer_required;
     const rows = policyRows(sku);
     if (sku.waiting) rows.push(['Waitlist', entryCount(sku.waiting)]);
     if (sku.backordered) rows.push(['Backordered', count(sku.backordered)]);
@@ -99,6 +96,7 @@ function policy(name) {
 // rules is the dialog that changes them. Nobody's change is lost: the version must be the one that was shown.
 function rules(name, sku) {
   const named = typeof sku.metadata?.name === 'string' ? sku.metadata.name : '';
+  const keys = new Map(); // Saving the same values again is a retry, and other values are another change.
   return {
     title: `Edit policy for ${name}`, send: 'Save', text: 'Leave a field empty to remove its limit or date.',
     fields: [el('div.pairs', {}, ...policyInputs(sku), field('Product name', {name: 'name', maxLength: 200, value: named}))],
@@ -106,8 +104,13 @@ function rules(name, sku) {
       const body = policyPatch(sku, values);
       await confirmChange({skus: [name], rules: body});
       if (values.name !== named) body.metadata = {name: values.name.trim() || null};
-      await json('PATCH', skuPath(name), {headers: {'If-Match': `"${sku.version}"`}, body}).catch((error) => {
+      const change = JSON.stringify(body);
+      if (!keys.has(change)) keys.set(change, newKey());
+      const headers = {'If-Match': `"${sku.version}"`, 'Idempotency-Key': keys.get(change)};
+      await json('PATCH', skuPath(name), {headers, body}).catch((error) => {
         if (error.code !== 'precondition-failed') throw error;
+        // Before format 12, a retry also conflicts with its own first attempt.
+        if (error.followsTimeout) throw new Error('The request timed out, and the SKU has changed since. Click “Cancel”, and check whether the policy was saved.');
         throw new Error('Nothing was saved, because the SKU has changed since you opened this dialog. Click “Cancel”, and edit the policy again.');
       });
       say('Policy saved.');

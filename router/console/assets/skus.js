@@ -2,7 +2,6 @@
 import {REFRESH, ask, attempt, availableText, count, el, field, isTracked, json, keyed, newKey, rate, skuLink, skuPath, soon, text, units, when} from './ui.js';
 import {addressParameters, saveInAddress} from './address.js';
 import {SALE_STATUS, badge, saleStatus, skuBadgeStatus} from './badges.js';
-import {buyerRequiredOption} from './buyer-required.js';
 import {lastTurn, drawField} from './draw.js';
 import {exportButton} from './export.js';
 import {importer} from './import.js';
@@ -130,18 +129,17 @@ function create() {
   }});
   const tracking = el('label.option', {hidden: !usesFormat6()}, untrackedBox, ' Don’t track stock',
     el('small.note', {}, 'The SKU never sells out, like postage or a download. This can’t be changed later.'));
-  const limit = field(POLICY_LABELS.max_per_buyer, {name: 'most', type: 'number', min: 1});
+  const limit = field(POLICY_LABELS.max_per_buyer, {name: 'most', type: 'number', min: 1}, 'With a limit, every reservation needs a buyer ID.');
   ask({
     title: 'Create SKU', send: 'Create', fields: [
       field('SKU', {name: 'sku', required: true, maxLength: 128}), field('Product name', {name: 'name', maxLength: 200}), tracking, stock,
-      limit, buyerRequiredOption(limit), field(POLICY_LABELS.sale_starts_at, {name: 'opens', type: 'datetime-local'}, 'Leave empty to put the SKU on sale immediately.'),
+      limit, field(POLICY_LABELS.sale_starts_at, {name: 'opens', type: 'datetime-local'}, 'Leave empty to put the SKU on sale immediately.'),
       drawField(),
     ],
-    async done({sku, name, untracked, on_hand, most, buyer_required, opens, draw_seconds}) {
+    async done({sku, name, untracked, on_hand, most, opens, draw_seconds}) {
       const body = untracked ? {tracked: false} : {on_hand: Number(on_hand)};
       if (name) body.metadata = {name};
       if (most) body.max_per_buyer = Number(most);
-      if (buyer_required) body.buyer_required = true;
       if (opens && new Date(opens) < serverNow()) throw new Error(`${when(opens)} is in the past. Enter a future time, or leave the start empty.`);
       if (opens) body.sale_starts_at = new Date(opens).toISOString();
       if (draw_seconds) body.draw_seconds = Number(draw_seconds);

@@ -142,6 +142,7 @@ const TRIES = 3; // of a request whose outcome is unknown, each with a time limi
 // request sends a request to this port. It asks for a token when one is needed. What is refused is
 // thrown, with the sentence of the problem as message.
 export async function request(method, path, {body, headers = {}, signal} = {}) {
+  let hasTimedOut = false;
   for (let tries = 1; ; tries++) {
     const token = sessionStorage.getItem('token');
     const all = {Accept: 'application/json', ...headers};
@@ -150,7 +151,9 @@ export async function request(method, path, {body, headers = {}, signal} = {}) {
     const answer = await fetch(path, {method, headers: all, signal, body: typeof body === 'object' && !(body instanceof Blob) ? JSON.stringify(body) : body});
     if (answer.ok) return answer;
     const no = await refusal(answer);
+    no.followsTimeout = hasTimedOut;
     if (no.code === 'outcome-unknown') {
+      hasTimedOut = true;
       if (all['Idempotency-Key'] && tries < TRIES) continue; // with the same key it is done once
       no.message = 'The request timed out, so the change may or may not have been applied. Check the result before you try again.';
     }
