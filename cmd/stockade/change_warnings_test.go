@@ -40,18 +40,14 @@ func TestCommandsReportWarningsOnce(t *testing.T) {
 	expect("sku put kit --components mug=1", "")
 
 	id := sell()
-	expect("reservation return "+id+" --all --from shipped", "still has 2 sold units")
-	expect("reservation return "+id+" --all --from shipped --json", "still has 2 sold units")
-	expect("reservation cancel-shipment "+id+" --all --happened-at now", "No shipment was canceled")
 	expect("reservation ship "+id+" --all", "")
+	expect("reservation return "+id+" --all --from unshipped", "still has 2 sold units")
+	expect("reservation return "+id+" --all --from unshipped --json", "still has 2 sold units")
 	cancelShipment := "reservation cancel-shipment " + id + " --all --idempotency-key label --happened-at " + api.TimeOf(time.Now()).String()
 	expect(cancelShipment, "")
 	expect(cancelShipment, replay)
 	expect("reservation return "+id+" --all --from unshipped", "")
 	expect("reservation ship "+sell()+" --all", "")
-	canceled := sell()
-	expect("reservation return "+canceled+" --all --from unshipped", "")
-	expect("reservation ship "+canceled+" --all", "the order was canceled")
 
 	expect("sku reset-buyers kit", bundle)
 	expect("sku clear-waitlist kit", bundle)
@@ -60,7 +56,10 @@ func TestCommandsReportWarningsOnce(t *testing.T) {
 	expect("sku buyer mug ann --reset", "")
 	expect("sku bulk --prefix MUG --pause", "No SKU matches")
 
-	for _, commandLine := range []string{"sku restock mug 1", "sku reset-buyers mug", "sku clear-waitlist mug", "sku bulk mug --pause"} {
+	for _, commandLine := range []string{
+		"sku restock mug 1", "sku reset-buyers mug", "sku buyer mug ann --reset", "sku clear-waitlist mug", "sku set mug --low-at 1",
+		"sku resume mug", "sku bulk mug --pause",
+	} {
 		expect(commandLine, "")
 		expect(commandLine+" --idempotency-key first", "")
 		expect(commandLine+" --idempotency-key first", replay)

@@ -65,7 +65,7 @@ func TestRecoveryAndExporterAgree(t *testing.T) {
 	for _, order := range orders[1:] {
 		post(r.addrs.HTTP, order+"/ship", api.ShipRequest{Lines: oneTee})
 	}
-	post(r.addrs.HTTP, orders[0]+"/return", api.ReturnRequest{Lines: oneTee, Disposition: api.DispositionWriteOff})
+	post(r.addrs.HTTP, orders[0]+"/return", api.ReturnRequest{Lines: oneTee, From: api.FromShipped, Disposition: api.DispositionWriteOff})
 	post(r.addrs.HTTP, orders[buyers-1]+"/return", api.ReturnRequest{Lines: oneTee, From: api.FromUnshipped})
 	post(r.addrs.Ops, "/v1/skus/tee/restock", api.RestockRequest{Quantity: 7})
 	runCLI(t, "buyer", "erase", fmt.Sprint("buyer-", buyers-1), "--yes").ExpectCodeAndStderr(t, exitOK)

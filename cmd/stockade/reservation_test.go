@@ -59,6 +59,7 @@ func TestWarehouseCommands(t *testing.T) {
 	expect(exitOK, "sku audit ebook", "balanced: 0 on hand")
 	expect(exitOK, "reservation ship "+order.ID+" postage=1", "fulfillment unshipped")
 	expect(exitOK, "reservation ship "+order.ID+" --all", "hat:leeds 3 3 0 0 0")
+	expect(exitError, "reservation return "+order.ID+" hat:leeds=1 --yes", "--from")
 	expect(exitOK, "reservation cancel-shipment "+order.ID+" hat:leeds=1 --happened-at now", "hat:leeds 3 2 0 0 1")
 	expect(exitOK, "reservation return "+order.ID+" hat:leeds=1 --restock-sku hat:york --happened-at now --yes", "hat:leeds 2 2 1 0 1")
 	expect(exitOK, "reservation find --reference w-1", order.ID+" confirmed partly shipped")

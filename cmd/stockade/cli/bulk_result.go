@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -34,9 +33,6 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	if req.Delta < 0 && slices.ContainsFunc(r.Reasons, tooFewUnits) {
 		fmt.Fprintln(w, "To record the missing units as a shortfall, select only the rejected SKUs and pass --allow-negative.")
 	}
-	if r.Changed+r.Same > 0 {
-		ShowBuyerLimitWarning(w, req)
-	}
 	isAllIncluded := r.IncludedInCount == r.Total // An undo skips the SKUs whose count includes the change.
 	if r.ID != "" && r.Changed > 0 && !isAllIncluded {
 		fmt.Fprintf(w, "To undo this change, run: stockade sku undo %s\n", wording.ShellOperand(r.ID))
@@ -55,25 +51,6 @@ func ShowShortfall(w io.Writer, r *api.BulkResult, subject string) {
 		fmt.Fprintf(w, "The pre-orders of these SKUs stay ready, although their units may be missing: %s\n",
 			strings.Join(r.ReadyPreorderSKUs, ", "))
 		fmt.Fprintln(w, "To list the ready pre-orders of a SKU, run: stockade sku preorders SKU")
-	}
-}
-
-// ShowBuyerLimitWarning prints a warning if a bulk change can leave SKUs with a per-buyer limit that requests can bypass.
-// The warning is conditional, because the request does not show the other settings of the SKUs.
-func ShowBuyerLimitWarning(w io.Writer, req *api.BulkRequest) {
-	var rules struct {
-		MaxPerBuyer   *int64 `json:"max_per_buyer"`
-		BuyerRequired *bool  `json:"buyer_required"`
-	}
-	if json.Unmarshal(req.Rules, &rules) != nil { // The change has no policy fields.
-		return
-	}
-	setsLimit := rules.MaxPerBuyer != nil && *rules.MaxPerBuyer > 0
-	removesLimit := rules.MaxPerBuyer != nil && !setsLimit
-	dropsRequirement := rules.BuyerRequired != nil && !*rules.BuyerRequired
-	if setsLimit && rules.BuyerRequired == nil || dropsRequirement && !removesLimit {
-		fmt.Fprintln(w, "Warning: Unless a SKU requires a buyer ID, reservations without one bypass its per-buyer limit. "+
-			"To reject them, pass --buyer-required.")
 	}
 }
 

@@ -100,14 +100,14 @@ func (t errorTranslator) flagOrArgumentName(e api.FieldError) string {
 }
 
 // retryAdvice names the flags with which a second run of the command sends the same request. These are the
-// generated idempotency key and the times of an inventory count or stock movement, which may have been given as "now".
+// generated idempotency key and the times, which may have been given as "now".
 func (t errorTranslator) retryAdvice() string {
 	flags := "--idempotency-key " + t.generatedIdempotencyKey
-	for _, name := range []string{"counted-at", "happened-at", "sold-before"} {
-		if f := t.flags.Lookup(name); f != nil && f.Value.String() != "" {
-			flags += " --" + name + " " + f.Value.String()
+	t.flags.VisitAll(func(f *pflag.Flag) {
+		if f.Annotations[timeAnnotation] != nil && f.Value.String() != "" {
+			flags += " --" + f.Name + " " + f.Value.String()
 		}
-	}
+	})
 	return "run the command again with " + flags + " (without this key, the change may be applied twice)"
 }
 

@@ -43,20 +43,28 @@ func checkOrderAction(cmd *cobra.Command, targets []string, id string, body any,
 		if _, ships := body.(api.ShipRequest); ships && order.Unshipped != nil {
 			lines = order.Unshipped
 		}
-		if request, returns := body.(api.ReturnRequest); returns && request.From == api.FromShipped && !warnings.HasShippedUnits(&order) {
+		if takesShippedUnits(body) && !warnings.HasShippedUnits(&order) {
 			return check
-		}
-		if _, cancelsShipment := body.(api.CancelShipmentRequest); cancelsShipment {
-			check.Warning = warnings.NoShipmentToCancel(&order)
 		}
 	}
 	last := readLastCount(cmd, lines)
 	if happenedAt == 0 {
 		check.lastCount = last
-	} else if last != nil && check.Warning == "" && happenedAt <= last.CountedAt {
+	} else if last != nil && happenedAt <= last.CountedAt {
 		check.IncludedInCount = last.SKU + ": " + warnings.IncludedInCount(happenedAt, last.CountedAt, time.Local)
 	}
 	return check
+}
+
+// takesShippedUnits reports whether an order's action applies only to units that have shipped.
+func takesShippedUnits(body any) bool {
+	switch request := body.(type) {
+	case api.CancelShipmentRequest:
+		return true
+	case api.ReturnRequest:
+		return request.From == api.FromShipped
+	}
+	return false
 }
 
 // movementOf returns the time in the body of an order's action, and whether the action changes the stock on hand.

@@ -105,18 +105,22 @@ func newReservationReturnCommand() *cobra.Command {
 		Long: `Record that units of a confirmed reservation were returned. The units are no longer
 sold, and become available again. This cannot be undone.
 
-With --from, --all takes only the units of that kind, and warns if others stay sold.
-To get an error instead, list the units. You can then repeat the command with the
-same --idempotency-key once the shipment is recorded.
+Pass --from shipped for goods that came back, and --from unshipped for goods that
+never left. With --from, --all takes only the units of that kind, and warns if
+others stay sold.
+
+A return of shipped units fails until their shipment is recorded. You can then
+repeat the command with the same --idempotency-key.
 
 With --restock-sku, the shipped units of one line go into the stock of another SKU,
 such as another location. This requires --happened-at. Pass the same time in a retry.`,
-		Example: `  stockade reservation return "$id" lamp=1 --disposition write_off
+		Example: `  stockade reservation return "$id" lamp=1 --from shipped --disposition write_off
+  stockade reservation return "$id" --all --from unshipped
   stockade reservation return "$id" hat:leeds=1 --restock-sku hat:york \
     --happened-at 2026-11-30T09:00:00+01:00`,
 	}
 	f := cmd.Flags()
-	from := f.String("from", "", "whether the units had shipped, `shipped|unshipped`; required only after a partial shipment")
+	from := f.String("from", "", "whether the units had shipped, `shipped|unshipped`; required once units have shipped")
 	disposition := f.String("disposition", "", "what happens to the units, `resell|write_off` (default: resell)")
 	restockSKU := f.String("restock-sku", "", "`SKU` that receives the units; implies --from shipped, requires --happened-at")
 	cli.AddMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the units came back, in RFC 3339 format (default: now)")

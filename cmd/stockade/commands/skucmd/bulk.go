@@ -72,7 +72,7 @@ func newSKUBulkCommand() *cobra.Command {
 		Long:  skuBulkHelp,
 		Example: `  stockade sku bulk --search sneaker --sale-starts-at 2026-11-27T20:00:00Z
   stockade sku bulk --search sneaker --filter opens --draw-seconds 60
-  stockade sku bulk --filter not_limited --max-per-buyer 2 --buyer-required
+  stockade sku bulk --filter not_limited --max-per-buyer 2
   stockade sku bulk --prefix TEE- --pause
   stockade sku bulk --prefix TEE- --filter paused --delete`,
 		Args: cobra.ArbitraryArgs,
@@ -205,7 +205,6 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 		if body.Delete {
 			fmt.Fprintln(w, "Deleting a SKU discards its stock, and cannot be undone.")
 		}
-		cli.ShowBuyerLimitWarning(w, body)
 		cli.ShowEffectOfCounts(w, r, body.HappenedAt)
 		cli.ShowWaitlistEntries(w, r)
 		cli.ShowShortfall(w, r, "This change would leave")

@@ -110,12 +110,6 @@ func showPolicy(w io.Writer, sku *api.SKU) {
 	}
 }
 
-// showSKUWithWarnings is like showSKU, but also warns if the per-buyer limit can be bypassed.
-func showSKUWithWarnings(w io.Writer, sku *api.SKU, sales clusterSales) {
-	showSKU(w, sku, sales)
-	showBuyerLimitWarning(w, sku)
-}
-
 // showSavedSKU prints the short result of "stockade sku put". verb starts its first sentence.
 func showSavedSKU(w io.Writer, verb string, sku *api.SKU, sales clusterSales) {
 	if sku.AsOf == 0 {
@@ -129,7 +123,6 @@ func showSavedSKU(w io.Writer, verb string, sku *api.SKU, sales clusterSales) {
 	if len(sku.PendingShards) > 0 {
 		fmt.Fprintf(w, "\n%s", formatShardPropagation(sku.Effect))
 	}
-	showBuyerLimitWarning(w, sku)
 }
 
 // formatStockInBrief continues a sentence that names a SKU.
@@ -147,14 +140,6 @@ func formatStockInBrief(sku *api.SKU) string {
 		return "with " + wording.Count(sku.OnHand, "unit") + " on hand and a shortfall of " + wording.Count(sku.Short, "unit")
 	}
 	return "with " + wording.Count(sku.OnHand, "unit") + " on hand"
-}
-
-// showBuyerLimitWarning prints a warning if the per-buyer limit of a SKU can be bypassed.
-func showBuyerLimitWarning(w io.Writer, sku *api.SKU) {
-	if sku.MaxPerBuyer > 0 && !sku.BuyerRequired {
-		fmt.Fprintln(w, "\nWarning: Reservations without a buyer ID bypass the per-buyer limit. "+
-			`To reject them, use "stockade sku set" with --buyer-required.`)
-	}
 }
 
 // showStockLevels prints a SKU's on-hand stock and its breakdown.
