@@ -20,8 +20,8 @@ var keyedBroadcasts = map[string]func(t *testing.T, r *Router) (bool, error){
 		return replayed, err
 	},
 	"ShipSold": func(t *testing.T, r *Router) (bool, error) {
-		const farFuture = 4_000_000_000_000
-		result, err := r.ShipSold(t.Context(), "mug", "key", &api.ShipSKURequest{SoldBefore: farFuture})
+		soon := api.TimeOf(r.LogTime().Add(MaxClientClockSkew))
+		result, err := r.ShipSold(t.Context(), "mug", "key", &api.ShipSKURequest{SoldBefore: soon})
 		return result.Replayed, err
 	},
 }

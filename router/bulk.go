@@ -35,7 +35,7 @@ func (r *skuOps) AppendBulkEntry(ctx context.Context, id string, index int, entr
 func (r *skuOps) SetPausedByJob(
 	ctx context.Context, anchor *allocator.BucketReport, paused bool, job string,
 ) (SKUChangeResult, error) {
-	return r.setPaused(ctx, &allocator.SetPaused{
+	return r.proposeAndAwaitPolicy(ctx, anchor.SKU, &allocator.SetPaused{
 		SKU: anchor.SKU, Paused: paused, IfMatch: anchor.Policy.PublicVersion(), Job: r.jobFingerprint(job),
 	})
 }

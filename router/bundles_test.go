@@ -24,7 +24,7 @@ func TestBundles(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	mustCreateSKU(t, r, "lamp", 11)
-	mustCreateSKU(t, r, "bulb", 13, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 3 })
+	mustCreateSKU(t, r, "bulb", 13, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 4 })
 	mustCreateSKU(t, r, "mug", 9)
 	putBundle(t, r, "bundle", api.Component{SKU: "lamp", Quantity: 1}, api.Component{SKU: "bulb", Quantity: 2})
 	putBundle(t, r, "big", api.Component{SKU: "lamp", Quantity: 5})
@@ -37,13 +37,13 @@ func TestBundles(t *testing.T) {
 		{singleRequest("bundle", 1, "1"), "again [{bulb 2} {lamp 1}]", 5},
 		{cartRequest("2", api.Line{SKU: "bundle", Quantity: 1}, api.Line{SKU: "mug", Quantity: 1}, api.Line{SKU: "bulb", Quantity: 1}), "[{bulb 3} {lamp 1} {mug 1}]", 4},
 		{singleRequest("bundle", 5, "3"), "insufficient-stock bulb", 4},
-		{withBuyer("ann", singleRequest("bundle", 2, "4")), "buyer-limit-exceeded bulb", 4},
+		{singleRequest("bundle", 3, "4"), "buyer-limit-exceeded bulb", 4},
 		{cartRequest("4", api.Line{SKU: "bundle", Quantity: 1}, anyOf(1, "bundle", "big")), "[{bulb 4} {lamp 2}]", 2},
 		{cartRequest("5", anyOf(2, "big", "bundle")), "[{bulb 4} {lamp 2}]", 0},
 		{cartRequest("5", anyOf(2, "big", "bundle")), "again [{bulb 4} {lamp 2}]", 0},
 		{cartRequest("6", anyOf(2, "big", "bundle")), "insufficient-stock big", 0},
 	} {
-		got, err := r.Reserve(t.Context(), step.req)
+		got, err := r.Reserve(t.Context(), withBuyer("buyer-"+step.req.IdempotencyKey, step.req))
 		text := fmt.Sprint(got.Reservation.Lines)
 		if rejection, ok := errors.AsType[*Rejection](err); ok {
 			text = fmt.Sprint(rejection.Code, " ", rejection.SKU)
@@ -112,7 +112,7 @@ func TestBundleRules(t *testing.T) {
 	if _, err := r.Restock(t.Context(), "bundle", "", &api.RestockRequest{Quantity: 1}); !isRejectedWith(err, allocator.CodeSKUHasComponents) {
 		t.Errorf("restocking a bundle returned %v, want CodeSKUHasComponents", err)
 	}
-	got, err := r.PatchSKU(t.Context(), "bundle", 0, func(p *api.PatchSKURequest) error { p.MaxPerReservation = 1; return nil })
+	got, err := r.patch(t.Context(), "bundle", 0, func(p *api.PatchSKURequest) error { p.MaxPerReservation = 1; return nil })
 	if err != nil || got.Version != 2 {
 		t.Errorf("patching the bundle returned %+v, %v, want version 2", got, err)
 	}

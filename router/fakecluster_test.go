@@ -130,6 +130,10 @@ func (r *Router) act(ctx context.Context, id allocator.ReservationID, a api.Acti
 	return r.Act(ctx, &a)
 }
 
+func (r *Router) patch(ctx context.Context, sku string, ifMatch uint64, change func(*api.PatchSKURequest) error) (SKUChangeResult, error) {
+	return r.PatchSKU(ctx, &PatchSKURequest{SKU: sku, IfMatch: ifMatch, Change: change})
+}
+
 func (r *Router) Confirm(ctx context.Context, id allocator.ReservationID, lines ...api.Line) (allocator.Result, error) {
 	return r.act(ctx, id, api.Action{Op: api.ActionConfirm, Lines: lines})
 }

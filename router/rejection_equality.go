@@ -19,6 +19,8 @@ func (e *Rejection) Repeats(other *Rejection) bool {
 		e.Available == other.Available &&
 		e.Limit == other.Limit &&
 		e.Turn == other.Turn &&
+		e.SaleEndedAt == other.SaleEndedAt &&
+		e.SaleOpensAt == other.SaleOpensAt &&
 		slices.Equal(e.Shortages, other.Shortages) &&
 		slices.Equal(e.AnyOf, other.AnyOf) &&
 		e.LineAllowedSplit == other.LineAllowedSplit &&

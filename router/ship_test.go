@@ -1,11 +1,13 @@
 package router
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"testing"
 	"testing/synctest"
 
+	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -45,22 +47,22 @@ func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
 
 // TestRetryWithFutureCutoff sells units on all shards between the attempts, also on shards that had no bucket at first.
 func TestRetryWithFutureCutoff(t *testing.T) {
-	const sales, day = 12, 24 * 3_600_000
+	const sales, minute = 12, 60_000
 	c := newFakeCluster(t, 3)
 	r := c.router(t)
 	mustCreateSKU(t, r, "mug", 100)
-	tomorrow := api.Time(c.LogTime + day)
+	soon := api.Time(c.LogTime + minute)
 	for i, step := range []struct {
 		key      string
 		cutoff   api.Time
 		replayed bool
 	}{
-		{"k", tomorrow, false},
-		{"k", tomorrow, true},
-		{"k", tomorrow + 1, false},
-		{"other", tomorrow, false},
-		{"", tomorrow, false},
-		{"", tomorrow, false},
+		{"k", soon, false},
+		{"k", soon, true},
+		{"k", soon + 1, false},
+		{"other", soon, false},
+		{"", soon, false},
+		{"", soon, false},
 	} {
 		for n := range sales {
 			id := mustReserve(t, r, singleRequest("mug", 1, fmt.Sprint(i, "-", n))).Reservation.ID
@@ -82,6 +84,23 @@ func TestRetryWithFutureCutoff(t *testing.T) {
 		}
 		if stock, err := r.Stock(t.Context(), "mug", true); err != nil || stock.TotalLevels().Committed != want {
 			t.Errorf("after step %d, the stock is %+v (error %v), want %d unshipped units", i, stock.TotalLevels(), err, want)
+		}
+	}
+}
+
+// TestRetryOfFarCutoffIsReplayed retries a shipment that an earlier release has accepted.
+func TestRetryOfFarCutoffIsReplayed(t *testing.T) {
+	const farFuture = 4_000_000_000_000
+	r := newFakeCluster(t, 3).router(t)
+	mustCreateSKU(t, r, "mug", 10)
+	first := &allocator.ShipSoldBefore{SKU: "mug", Before: farFuture, Key: r.hasher.sum(domainShipSold, "mug", "old", fmt.Sprint(farFuture))}
+	if _, err := r.broadcast(t.Context(), first, r.propose); err != nil {
+		t.Fatal(err)
+	}
+	for key, isRetry := range map[string]bool{"old": true, "new": false, "": false} {
+		_, err := r.ShipSold(t.Context(), "mug", key, &api.ShipSKURequest{SoldBefore: farFuture})
+		if _, isInvalid := errors.AsType[*Invalid](err); isRetry && err != nil || !isRetry && !isInvalid {
+			t.Errorf("the key %q returned %v, want success only for the retry", key, err)
 		}
 	}
 }

@@ -64,10 +64,10 @@ func TestPatchKeepsConcurrentChange(t *testing.T) {
 	mustCreateSKU(t, r, "a", 10, func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(saleStart) })
 	for _, version := range []uint64{0, 3} {
 		calls := 0
-		_, err := r.PatchSKU(ctx, "a", version, func(req *api.PatchSKURequest) error {
+		_, err := r.patch(ctx, "a", version, func(req *api.PatchSKURequest) error {
 			calls++
 			if calls == 1 {
-				if _, err := r.PatchSKU(ctx, "a", 0, func(other *api.PatchSKURequest) error { other.MaxPerBuyer++; return nil }); err != nil {
+				if _, err := r.patch(ctx, "a", 0, func(other *api.PatchSKURequest) error { other.MaxPerBuyer++; return nil }); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -83,7 +83,7 @@ func TestPatchKeepsConcurrentChange(t *testing.T) {
 	if p := now.Policy; err != nil || p.Version != 4 || p.MaxPerBuyer != 2 || p.MaxPerReservation != 1 || p.SaleStarts != saleStart {
 		t.Errorf("the policy is %+v (error %v), want version 4 with all three changes and the original sale start", p, err)
 	}
-	if _, err := r.PatchSKU(ctx, "none", 0, nil); !isRejectedWith(err, allocator.CodeSKUNotFound) {
+	if _, err := r.patch(ctx, "none", 0, nil); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("patching an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }

@@ -117,7 +117,8 @@ type EventData struct {
 	// Receipt is set for [EventReady], [EventExchanged], [EventShippedLate], [EventReturnedLate] and
 	// [EventShipmentCanceled].
 	Receipt *Receipt `json:"receipt,omitempty"`
-	// SKU is the SKU after the change. It is set for event types that start with "sku.".
+	// SKU is the SKU after the change. It is set for event types that start with "sku.". For
+	// [EventSKUShippedByTime], it has only the name.
 	SKU *SKUSummary `json:"sku,omitempty"`
 	// BuyerID is the buyer of an [EventBuyerErased]. Erase this buyer from your own systems too. One erasure can
 	// emit several events.

@@ -128,8 +128,6 @@ const (
 	// ImportWarningPossiblyAlteredSKU means that the program that wrote the file may have changed a new SKU, by storing
 	// it as a number or by escaping it for HTML.
 	ImportWarningPossiblyAlteredSKU = "possibly-altered-sku"
-	// ImportWarningBuyerNotRequired means that a row sets a per-buyer limit that reservations without a buyer ID bypass.
-	ImportWarningBuyerNotRequired = "buyer-not-required"
 	// ImportWarningAdmitsWaitingBuyers means that the import admits buyers who are waiting for a sale or for their turn.
 	ImportWarningAdmitsWaitingBuyers = "admits-waiting-buyers"
 	// ImportWarningShortfall means that SKUs have a shortfall after the import.
@@ -153,8 +151,6 @@ const (
 	// ImportWarningShippedIgnored means that the parameter shipped does not apply to a SKU with committed units, because
 	// the SKU has reported shipments.
 	ImportWarningShippedIgnored = "shipped-ignored"
-	// ImportWarningFutureCutoff means that the parameter shipped is a few hours ahead, which suggests a wrong time zone.
-	ImportWarningFutureCutoff = "future-cutoff"
 )
 
 // ImportSummary summarizes the result of an import, or the expected result of a dry run.

@@ -454,6 +454,9 @@ func (a *Action) Validate() (errs []FieldError) {
 	if ships && len(a.Lines) > 0 && a.IdempotencyKey == "" {
 		errs = append(errs, FieldAt("/idempotency_key", "is required with lines, so that a retry does not ship the units twice"))
 	}
+	if returns && len(a.Lines) > 0 && a.IdempotencyKey == "" {
+		errs = append(errs, FieldAt("/idempotency_key", "is required with lines, so that a retry does not return the units twice"))
+	}
 	if changes && a.IdempotencyKey == "" {
 		errs = append(errs, FieldAt("/idempotency_key", "is required for a change, so that a delayed duplicate does not overwrite a later change"))
 	}
@@ -480,11 +483,7 @@ func (a *Action) validateAsSingleRequest() []FieldError {
 		return change.Validate()
 	case ActionReturn:
 		request := ReturnRequest{Lines: a.Lines, From: a.From, Disposition: a.Disposition, HappenedAt: a.HappenedAt}
-		errs := request.Validate()
-		if request.HasRestockSKU() && a.IdempotencyKey == "" {
-			errs = append(errs, FieldAt("/idempotency_key", "is required with restock_sku, so that a retry can complete the return"))
-		}
-		return errs
+		return request.Validate()
 	default:
 		return rejectRestockSKU("/lines", a.Lines)
 	}

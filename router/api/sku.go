@@ -70,7 +70,7 @@ type Policy struct {
 	Watch bool `json:"watch"`
 	// RequireToken specifies whether reservations require a purchase token from POST /v1/tokens.
 	RequireToken bool `json:"require_token"`
-	// BuyerRequired specifies whether reservations require a BuyerID.
+	// BuyerRequired specifies whether reservations require a BuyerID even without MaxPerBuyer.
 	BuyerRequired bool `json:"buyer_required"`
 }
 

@@ -114,7 +114,11 @@ func TestAuditLogFilteredBySKU(t *testing.T) {
 		{"/v1/skus/import", "sku,on_hand\nhat,5\ncup,5\n"}, {"/v1/counts/batch", `{"counts":[{"sku":"hat","idempotency_key":"k","counted":4,"booked":5}]}`},
 		{"/v1/skus/demo/move", `{"to_sku":"hat","quantity":2}`}, {"/v1/skus/import", many},
 	} {
-		h.do("POST", r[0], r[1], fmt.Sprint("Request-Id: ", i)).wantStatus(http.StatusOK)
+		headers := []string{fmt.Sprint("Request-Id: ", i)}
+		if strings.HasSuffix(r[0], "/move") {
+			headers = append(headers, newKey())
+		}
+		h.do("POST", r[0], r[1], headers...).wantStatus(http.StatusOK)
 	}
 	for sku, want := range map[string]string{"hat": "210", "cup": "0", "demo": "2", "s000": "3", "s100": "3", "s101": ""} {
 		var page api.Notes

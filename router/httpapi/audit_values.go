@@ -126,7 +126,7 @@ func (c *call) notePut(previous *allocator.BucketReport, result *router.SKUChang
 
 // notePatch records what a PATCH has changed.
 func (c *call) notePatch(result *router.SKUChangeResult, err error) {
-	if err != nil {
+	if err != nil || result.Replayed {
 		c.record.auditDetail = json.RawMessage(bytes.Clone(c.body.Bytes()))
 		return
 	}

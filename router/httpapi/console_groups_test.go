@@ -59,7 +59,7 @@ func TestConsoleShowsALimitGroupAsOneProduct(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.createTrail(trailSizes, "")
-		h.do("POST", "/v1/reservations", `{"sku":"shoe-8","quantity":2}`).wantStatus(http.StatusCreated)
+		h.do("POST", "/v1/reservations", `{"sku":"shoe-8","quantity":2,"buyer_id":"ann"}`).wantStatus(http.StatusCreated)
 		viewer := newProductViewer(h)
 		selection := console.ProductSelection{SKU: "shoe-9"}
 		for _, selection := range []console.ProductSelection{{Group: "trail"}, selection} {
@@ -200,7 +200,7 @@ func TestUnitsSoldInTotalIncludeShippedUnits(t *testing.T) {
 		h.do("PUT", "/v1/skus/jug", `{"on_hand":10}`).wantStatus(http.StatusCreated)
 		for sku, actions := range map[string][]string{"shoe-7": {"confirm", "ship"}, "shoe-8": {"confirm"}, "shoe-9": nil, "jug": {"confirm", "ship"}} {
 			var order api.Reservation
-			h.do("POST", "/v1/reservations", `{"sku":"`+sku+`","quantity":2}`).wantStatus(http.StatusCreated).decode(&order)
+			h.do("POST", "/v1/reservations", `{"sku":"`+sku+`","quantity":2,"buyer_id":"buyer-of-`+sku+`"}`).wantStatus(http.StatusCreated).decode(&order)
 			for _, action := range actions {
 				h.do("POST", "/v1/reservations/"+order.ID+"/"+action, "").wantStatus(http.StatusOK)
 			}

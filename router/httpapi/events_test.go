@@ -185,3 +185,16 @@ func TestCheckpointsOfStalledStream(t *testing.T) {
 		})
 	}
 }
+
+func TestShipmentByTimeHasEventWithCutoff(t *testing.T) {
+	h := newHarness(t)
+	h.sellFourMugs()
+	after, cutoff := h.currentEventCursor(), h.fromNow(0)
+	h.do("POST", "/v1/skus/mug/ship", `{"sold_before":"`+cutoff+`"}`).wantStatus(http.StatusOK)
+	isWanted := func(e api.Event) bool {
+		return e.Type == api.EventSKUShippedByTime && e.Data.SKU.SKU == "mug" && e.Data.SoldBefore.String() == cutoff
+	}
+	if got := h.eventsAfter(after); !slices.ContainsFunc(got, isWanted) {
+		t.Errorf("got the events %+v, want a shipment by time of mug with the cutoff %s", got, cutoff)
+	}
+}

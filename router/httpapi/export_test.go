@@ -104,7 +104,7 @@ func TestAuditLogWorkbookListsValues(t *testing.T) {
 	h := newHarness(t)
 	h.enableAuditLog()
 	h.createSKU("cap", 5)
-	h.do("POST", "/v1/skus/cap/adjust", `{"delta":-2,"reason":"damage"}`).wantStatus(http.StatusOK)
+	h.do("POST", "/v1/skus/cap/adjust", `{"delta":-2,"reason":"damage"}`, newKey()).wantStatus(http.StatusOK)
 	_, rows := h.getWorkbook("/v1/diary")
 	i := slices.IndexFunc(rows, func(row []string) bool { return row[1] == "Stock adjustment" })
 	if want := []string{"on_hand 5", "on_hand 3", `delta -2, reason "damage"`}; i < 0 || !slices.Equal(rows[i][5:8], want) {

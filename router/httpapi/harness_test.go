@@ -15,6 +15,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -319,6 +320,12 @@ func newRequest(method, target, body string, headers ...string) *http.Request {
 	}
 	return r
 }
+
+// keyCount is the number of keys that newKey has returned.
+var keyCount atomic.Int64
+
+// newKey returns the header line of an idempotency key that no other request has.
+func newKey() string { return "Idempotency-Key: generated-" + strconv.FormatInt(keyCount.Add(1), 10) }
 
 // do sends a request to the port that serves its path.
 func (h *harness) do(method, target, body string, headers ...string) *testResponse {

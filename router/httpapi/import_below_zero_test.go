@@ -29,7 +29,7 @@ func TestDeliveryCoversStockBelowZero(t *testing.T) {
 	} {
 		t.Run(units, func(t *testing.T) {
 			h := newHarness(t)
-			h.do("POST", "/v1/skus/mug/adjust", `{"delta":-13,"reason":"lost","allow_negative":true}`).wantStatus(http.StatusOK)
+			h.do("POST", "/v1/skus/mug/adjust", `{"delta":-13,"reason":"lost","allow_negative":true}`, newKey()).wantStatus(http.StatusOK)
 			h.wantChangeInPreviewAndImport(t, asDelivery, "sku,quantity\nmug,"+units+"\n", want)
 		})
 	}
@@ -42,7 +42,7 @@ func TestCountLeavesStockBelowZero(t *testing.T) {
 			h := newHarness(t)
 			h.sellFourMugs()
 			query := "existing=count&counted_at=" + h.moment() + "&shipped=" + shipped
-			h.do("POST", "/v1/skus/mug/adjust", `{"delta":-3,"reason":"lost"}`).wantStatus(http.StatusOK)
+			h.do("POST", "/v1/skus/mug/adjust", `{"delta":-3,"reason":"lost"}`, newKey()).wantStatus(http.StatusOK)
 			h.wantChangeInPreviewAndImport(t, query, "sku,counted\nmug,1\n", api.ImportChange{SKU: "mug", Before: 7, Shortfall: shortfall})
 		})
 	}

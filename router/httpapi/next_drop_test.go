@@ -65,7 +65,7 @@ func TestResetAllBuyers(t *testing.T) {
 	if a := reset().wantStatus(http.StatusOK); a.Header.Get(headerReplayed) != "true" || h.countBuyersWhoGet("shoe-41") != 0 {
 		t.Error("a late retry reset the counts again, want a replay")
 	}
-	h.do("DELETE", "/v1/skus/shoe-40/buyers", "").wantStatus(http.StatusOK)
+	h.do("DELETE", "/v1/skus/shoe-40/buyers", "", newKey()).wantStatus(http.StatusOK)
 	if n := h.countBuyersWhoGet("shoe-41"); n != dropBuyers {
 		t.Errorf("%d buyers got units after a reset without a key, want %d", n, dropBuyers)
 	}
@@ -75,7 +75,7 @@ func TestResetAllBuyers(t *testing.T) {
 func (h *harness) joinWaitlistOfPoster(buyers int) (ids []string) {
 	for i := range buyers {
 		body := fmt.Sprintf(`{"sku":"poster","quantity":1,"buyer_id":"buyer-%d"}`, i)
-		ids = append(ids, h.do("POST", "/v1/waitlist", body).wantReservation(http.StatusCreated).ID)
+		ids = append(ids, h.do("POST", "/v1/waitlist", body, newKey()).wantReservation(http.StatusCreated).ID)
 	}
 	return ids
 }
@@ -116,7 +116,7 @@ func TestClearWaitlist(t *testing.T) {
 		t.Errorf("a retry returned %s, want a replay", a.body)
 	}
 	h.wantStatusOfAll(later, api.StatusWaiting)
-	h.do("DELETE", "/v1/skus/missing/waitlist", "").wantProblem(http.StatusNotFound, "sku-not-found")
+	h.do("DELETE", "/v1/skus/missing/waitlist", "", newKey()).wantProblem(http.StatusNotFound, "sku-not-found")
 }
 
 // TestClearWaitlistReportsPendingShards holds back the messages that cancel the entries of other shards.
@@ -127,7 +127,7 @@ func TestClearWaitlistReportsPendingShards(t *testing.T) {
 		entries := h.joinWaitlistOfPoster(dropBuyers)
 		h.shards.HoldShardMessages = true
 		var got api.ClearedWaitlist
-		h.do("DELETE", "/v1/skus/poster/waitlist", "", "X-Timeout-Ms: 700").wantStatus(http.StatusOK).decode(&got)
+		h.do("DELETE", "/v1/skus/poster/waitlist", "", "X-Timeout-Ms: 700", newKey()).wantStatus(http.StatusOK).decode(&got)
 		anchor := int(allocator.AnchorShard("poster", shardCount))
 		if want := slices.Delete([]int{0, 1, 2}, anchor, anchor+1); !slices.Equal(got.PendingShards, want) || got.EffectiveAt != 0 {
 			t.Errorf("got %+v, want the pending shards %v and no effective_at", got, want)

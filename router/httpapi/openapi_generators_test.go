@@ -152,6 +152,7 @@ var closedResponseLists = map[string]string{
 	"Availability.status":           "[paused not_open ended sold_out on_sale]",
 	"ChangedSKU.late_confirm":       "[retake reject]",
 	"Cluster.survives_zone_loss":    "[yes no unknown]",
+	"EventSKU.late_confirm":         "[retake reject]",
 	"ImportNew.why":                 "[first largest strangest]",
 	"ImportOutcome":                 "[created changed same skipped refused]",
 	"LateReturn.status":             "[confirmed]",

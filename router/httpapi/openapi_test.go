@@ -543,7 +543,7 @@ var validRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/skus/demo/restock", `{"quantity":1}`},
 	{"POST", "/v1/skus/demo/adjust", `{"delta":1,"reason":"x"}`},
 	{"POST", "/v1/skus/demo/move", `{"to_sku":"deals","quantity":1}`},
-	{"POST", "/v1/skus/demo/ship", `{"sold_before":"2026-11-27T18:00:00Z"}`},
+	{"POST", "/v1/skus/demo/ship", `{"sold_before":"2026-01-01T00:00:00Z"}`},
 	{"POST", "/v1/skus/demo/count", `{"counted":1,"booked":1}`},
 	{"POST", "/v1/counts/batch", `{"counts":[{"sku":"demo","idempotency_key":"k","counted":1,"booked":1}]}`},
 	{"POST", "/v1/cluster/reenter", `{"orders":[{"idempotency_key":"k","lines":[{"sku":"demo","quantity":1}]}]}`},

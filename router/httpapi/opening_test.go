@@ -104,9 +104,9 @@ func TestResumingAllSalesReportsInterruptedDraws(t *testing.T) {
 
 func TestImportAddsUpOpeningsAndKeepsOtherWarnings(t *testing.T) {
 	h := newDrawHarness(t)
-	s := h.importFile("existing=policy&dry_run=1", "sku,draw_seconds,max_per_buyer\nshoe-41,0,1\nshoe-42,0,1\n")
-	if len(s.Warnings) != 2 || s.Warnings[1].Code != api.ImportWarningBuyerNotRequired {
-		t.Fatalf("the warnings are %+v, want one about waiting buyers and one about the limit", s.Warnings)
+	s := h.importFile("existing=policy&dry_run=1", "sku,draw_seconds,max_per_buyer,limit_group\nshoe-41,0,1,Pairs\nshoe-42,0,1,pairs\n")
+	if len(s.Warnings) != 2 || s.Warnings[1].Code != api.ImportWarningSimilarLimitGroup {
+		t.Fatalf("the warnings are %+v, want one about waiting buyers and one about the limit group", s.Warnings)
 	}
 	h.wantWarning("the import", s.Warnings[0].Detail, bothShoes)
 }

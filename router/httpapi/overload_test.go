@@ -52,8 +52,12 @@ func TestDelayedRequests(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		serve := func(delay eventloop.Delay, method, path, body string) *httptest.ResponseRecorder {
+			headers := []string{"X-Timeout-Ms: 1000"}
+			if path == "/v1/waitlist" {
+				headers = append(headers, newKey())
+			}
 			w := httptest.NewRecorder()
-			serveOnLoop(delayedHandler{h.data.(eventloop.Handler), delay}, w, newRequest(method, path, body, "X-Timeout-Ms: 1000"))
+			serveOnLoop(delayedHandler{h.data.(eventloop.Handler), delay}, w, newRequest(method, path, body, headers...))
 			return w
 		}
 		const reservation = `{"sku":"demo","quantity":1}`

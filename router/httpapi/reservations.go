@@ -155,8 +155,8 @@ func exchangeUnits(c *call, body *api.ExchangeRequest) error {
 
 // returnUnits handles POST /v1/reservations/{id}/return.
 func returnUnits(c *call, body *api.ReturnRequest) error {
-	if body.HasRestockSKU() && c.idempotencyKey == "" {
-		c.addHeaderError(headerIdempotencyKey, "is required with restock_sku, so that a retry can complete the return")
+	if len(body.Lines) > 0 && c.idempotencyKey == "" {
+		c.addHeaderError(headerIdempotencyKey, "is required with lines, so that a retry does not return the units twice")
 		return c.validationError()
 	}
 	return c.submitAction(api.Action{

@@ -407,6 +407,9 @@ func TestClientGone(t *testing.T) {
 			return fakeshards.HoldProposal
 		})
 		request := newRequest("POST", path, `{"sku":"demo","quantity":1,"buyer_id":"ann"}`)
+		if path == "/v1/waitlist" {
+			request.Header.Set(headerIdempotencyKey, "k")
+		}
 		h.send(request.WithContext(ctx)).wantProblem(http.StatusGatewayTimeout, problems.UnknownOutcome)
 	}
 }

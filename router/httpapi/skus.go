@@ -74,12 +74,14 @@ func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest, anchor *allocat
 // patchSKU handles PATCH /v1/skus/{sku}. withBody has decoded the body once, to validate it on its own. patchSKU
 // decodes it again on top of the SKU's current policy.
 func patchSKU(c *call, _ *api.PatchSKURequest) error {
-	result, err := c.Router.PatchSKU(c.ctx, c.pathArgs[0], c.ifMatch, func(settings *api.PatchSKURequest) error {
+	change := func(settings *api.PatchSKURequest) error {
 		c.decoder.Read(c.body.Bytes(), settings)
 		return cmp.Or(c.validationError(), c.authorizeComponents(settings.Components))
+	}
+	result, err := c.Router.PatchSKU(c.ctx, &router.PatchSKURequest{
+		SKU: c.pathArgs[0], IfMatch: c.ifMatch, Change: change, Key: c.idempotencyKey, Patch: c.body.Bytes(),
 	})
 	c.notePatch(&result, err)
-	result.Replayed = false // A patch ignores the client's key, so only the router's own attempt can have been replayed.
 	return c.finishSaleChange(result.Previous, result, err)
 }
 
@@ -166,7 +168,7 @@ func shipSoldUnitsOfSKU(c *call, body *api.ShipSKURequest) error {
 	// The shards store no key for a cutoff in the past, so only the units show that such a request is a retry.
 	hadShipped := isPredicted && units == 0 && previous != nil && previous.ShipmentsReported && body.SoldBefore.Time().Before(began)
 	c.markIfRetry(err == nil && hadShipped)
-	result.Warning = cmp.Or(bundleWarning(previous, warnings.SoldUnits), warnings.CutoffInFuture(body.SoldBefore, api.TimeOf(began)))
+	result.Warning = bundleWarning(previous, warnings.SoldUnits)
 	if units > 0 {
 		result.Warning = warnings.Join(result.Warning, countWarning(previous, body.HappenedAt, &result))
 	}
@@ -185,19 +187,25 @@ func (c *call) predictShippedUnits(cutoff api.Time) (units int64, ok bool) {
 	return bySKU[0], true
 }
 
-// pauseHandler returns the handler of POST /v1/skus/{sku}/pause or, if paused is false, of /resume.
-func pauseHandler(paused bool) func(*call, *struct{}) error {
-	return func(c *call, _ *struct{}) error {
-		read := c.readSKUForAudit()
-		result, err := c.Router.SetPausedFrom(c.ctx, c.pathArgs[0], read, paused)
-		if err == nil {
-			c.notePause(read, paused, &result)
-		}
-		if paused {
-			return c.readBackAndWriteSKU(result, err)
-		}
-		return c.finishSaleChange(read, result, err)
+// pauseSKU handles POST /v1/skus/{sku}/pause.
+func pauseSKU(c *call, _ *struct{}) error {
+	read := c.readSKUForAudit()
+	result, err := c.Router.Pause(c.ctx, c.pathArgs[0], read)
+	if err == nil {
+		c.notePause(read, true, &result)
 	}
+	return c.readBackAndWriteSKU(result, err)
+}
+
+// resumeSKU handles POST /v1/skus/{sku}/resume.
+func resumeSKU(c *call, _ *struct{}) error {
+	read := c.readSKUForAudit()
+	result, err := c.Router.Resume(c.ctx, &router.ResumeRequest{SKU: c.pathArgs[0], Key: c.idempotencyKey, IfMatch: c.ifMatch}, read)
+	if err != nil || result.Replayed {
+		return c.readBackAndWriteSKU(result, err)
+	}
+	c.notePause(read, false, &result)
+	return c.finishSaleChange(read, result, nil)
 }
 
 // readBackAndWriteSKU responds with the state of the SKU after a change, or returns the error of the change.
@@ -294,7 +302,7 @@ func getBuyerUsage(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.writeJSONOrFail(c.Router.ReadOrResetBuyerUsage(c.ctx, &anchor, c.pathArgs[1], false))
+	return c.writeJSONOrFail(c.Router.ReadBuyerUsage(c.ctx, &anchor, c.pathArgs[1]))
 }
 
 // resetBuyerUsage handles DELETE /v1/skus/{sku}/buyers/{buyer}.
@@ -303,8 +311,12 @@ func resetBuyerUsage(c *call, _ *struct{}) error {
 	if err != nil {
 		return err
 	}
-	usage, err := c.Router.ReadOrResetBuyerUsage(c.ctx, &anchor, c.pathArgs[1], true)
-	if err == nil {
+	usage, replayed, err := c.Router.ResetBuyerUsage(c.ctx, &anchor, c.pathArgs[1], c.idempotencyKey)
+	switch {
+	case err != nil:
+	case replayed:
+		c.markReplay()
+	default:
 		c.noteValues(map[string]int64{"counted": usage.Counted}, map[string]int64{"counted": 0})
 		c.markIfRetry(usage.Counted == 0)
 	}

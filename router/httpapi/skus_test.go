@@ -230,11 +230,11 @@ func TestStockChanges(t *testing.T) {
 	if s.OnHand != 1005 {
 		t.Errorf("after the restock, on_hand is %d, want 1005", s.OnHand)
 	}
-	h.do("POST", "/v1/skus/demo/adjust", `{"delta":-5,"reason":"damaged"}`).wantStatus(http.StatusOK).decode(&s)
+	h.do("POST", "/v1/skus/demo/adjust", `{"delta":-5,"reason":"damaged"}`, newKey()).wantStatus(http.StatusOK).decode(&s)
 	if s.OnHand != 1000 {
 		t.Errorf("after the adjustment, on_hand is %d, want 1000", s.OnHand)
 	}
-	p := h.do("POST", "/v1/skus/mug/adjust", `{"delta":-11,"reason":"lost"}`).wantProblem(http.StatusConflict, "below-reserved")
+	p := h.do("POST", "/v1/skus/mug/adjust", `{"delta":-11,"reason":"lost"}`, newKey()).wantProblem(http.StatusConflict, "below-reserved")
 	if *p.Requested != 11 || *p.Available != 10 {
 		t.Errorf("got %+v, want 11 requested and 10 available", p)
 	}

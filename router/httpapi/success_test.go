@@ -115,34 +115,29 @@ const (
 
 // silentSuccesses lists the successes that may change nothing without a replay marker or a warning.
 var silentSuccesses = map[string]string{
-	"cancel_shipment/empty":       sameAsRealResult,
-	"cancel_shipment/bundle":      sameAsRealResult,
-	"cancel_shipment/wrong state": sameAsRealResult + " The command line reads the order first.",
-	"return/empty":                sameAsRealResult,
-	"ship/wrong state":            alreadyInEffect,
-	"extend/repeated":             alreadyInEffect,
-	"pause/wrong state":           alreadyInEffect,
-	"pause/repeated":              alreadyInEffect,
-	"resume/wrong state":          alreadyInEffect,
-	"resume/repeated":             alreadyInEffect,
-	"patch_sku/repeated":          alreadyInEffect,
-	"ship_sku/empty":              routineForAllSKUs,
-	"ship_sku/wrong state":        routineForAllSKUs,
-	"ship_sku/repeated":           alreadyInEffect + " The key is stored only for a cutoff in the future.",
-	"reset_buyers/empty":          routineForAllSKUs,
-	"reset_buyers/wrong state":    routineForAllSKUs,
-	"reset_buyer/empty":           noBody,
-	"reset_buyer/bundle":          noBody + " The command line names the components.",
-	"reset_buyer/wrong state":     noBody,
-	"reset_buyer/repeated":        noBody,
-	"clear_waitlist/empty":        countsInResponse,
-	"clear_waitlist/wrong state":  countsInResponse,
-	"erase_buyer/empty":           countsInResponse,
-	"erase_buyer/repeated":        countsInResponse,
-	"change_skus/wrong state":     countsInResponse,
-	"undo_change/empty":           countsInResponse,
-	"undo_change/wrong state":     countsInResponse,
-	"undo_change/repeated":        countsInResponse,
+	"cancel_shipment/empty":      sameAsRealResult,
+	"return/empty":               sameAsRealResult,
+	"ship/wrong state":           alreadyInEffect,
+	"extend/repeated":            alreadyInEffect,
+	"pause/wrong state":          alreadyInEffect,
+	"pause/repeated":             alreadyInEffect,
+	"resume/wrong state":         alreadyInEffect,
+	"ship_sku/empty":             routineForAllSKUs,
+	"ship_sku/wrong state":       routineForAllSKUs,
+	"ship_sku/repeated":          alreadyInEffect + " The key is stored only for a cutoff in the future.",
+	"reset_buyers/empty":         routineForAllSKUs,
+	"reset_buyers/wrong state":   routineForAllSKUs,
+	"reset_buyer/empty":          noBody,
+	"reset_buyer/bundle":         noBody + " The command line names the components.",
+	"reset_buyer/wrong state":    noBody,
+	"clear_waitlist/empty":       countsInResponse,
+	"clear_waitlist/wrong state": countsInResponse,
+	"erase_buyer/empty":          countsInResponse,
+	"erase_buyer/repeated":       countsInResponse,
+	"change_skus/wrong state":    countsInResponse,
+	"undo_change/empty":          countsInResponse,
+	"undo_change/wrong state":    countsInResponse,
+	"undo_change/repeated":       countsInResponse,
 }
 
 // TestNoWriteSucceedsSilently checks that every success has changed the state, is marked as a replay, or has a warning.
@@ -206,7 +201,7 @@ func newSuccessWorld(t *testing.T) *successWorld {
 	w.addOrder("soldKit", "kit", "kitBuyer", "confirm")
 	w.addOrder("shipped", "cup", "bob", "confirm", "ship")
 	w.addOrder("canceled", "cup", "ann", "confirm", "return")
-	entry := w.do("POST", "/v1/waitlist", `{"sku":"gone","quantity":1,"buyer_id":"waiter"}`).wantReservation(http.StatusCreated)
+	entry := w.do("POST", "/v1/waitlist", `{"sku":"gone","quantity":1,"buyer_id":"waiter"}`, newKey()).wantReservation(http.StatusCreated)
 	w.orderIDs = append(w.orderIDs, entry.ID)
 	w.postBulk("", `{"skus":["paused"],"paused":true}`, "Idempotency-Key: pause")
 	w.postBulk("", `{"skus":["pausedKit"],"paused":true}`, "Idempotency-Key: pauseKit")
@@ -255,10 +250,16 @@ const (
 
 var placeholder = regexp.MustCompile(`\$\w+`)
 
+// expand returns the path and the body of a request, with the values of its placeholders.
+func (w *successWorld) expand(request string) (path, body string) {
+	path, body, _ = strings.Cut(placeholder.ReplaceAllStringFunc(request, func(name string) string { return w.values[name] }), " ")
+	return path, body
+}
+
 // write sends a request of writeCases with a fixed idempotency key.
 func (w *successWorld) write(method, request string) writeOutcome {
 	w.t.Helper()
-	path, body, _ := strings.Cut(placeholder.ReplaceAllStringFunc(request, func(name string) string { return w.values[name] }), " ")
+	path, body := w.expand(request)
 	r := newRequest(method, path, body)
 	if !strings.HasSuffix(path, "/batch") {
 		r.Header.Set(headerIdempotencyKey, "k")

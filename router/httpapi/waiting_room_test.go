@@ -44,13 +44,12 @@ func TestVisitorsWaitForAllocatedUnits(t *testing.T) {
 		}
 		target := fmt.Sprint("partner-", i)
 		removeOneFromTarget := func() {
-			h.do("POST", "/v1/skus/"+target+"/adjust", `{"delta":-1,"reason":"sold"}`).wantStatus(http.StatusOK)
+			h.do("POST", "/v1/skus/"+target+"/adjust", `{"delta":-1,"reason":"sold"}`, newKey()).wantStatus(http.StatusOK)
 		}
 		h.do("PUT", "/v1/skus/lamp", `{"on_hand":2}`).wantStatus(http.StatusCreated)
 		h.do("PUT", "/v1/skus/pair", `{"components":[{"sku":"lamp","quantity":2}]}`).wantStatus(http.StatusCreated)
 		h.do("PUT", "/v1/skus/"+target, `{"on_hand":0}`).wantStatus(http.StatusCreated)
-		move := `{"to_sku":"` + target + `","quantity":2,"back_at":"2100-01-01T00:00:00Z"}`
-		h.do("POST", "/v1/skus/lamp/move", move).wantStatus(http.StatusOK)
+		h.allocate("lamp", target, 2)
 		wantMoreLater("two units are due", "lamp", true)
 		wantMoreLater("two units are due", "pair", true)
 

@@ -83,7 +83,7 @@ func (c *call) selectionWarning(body *api.BulkRequest, skus []string) string {
 	if body.SoldBefore == 0 {
 		return warning
 	}
-	return warnings.Join(warning, c.shippedBundleWarning(skus), warnings.CutoffInFuture(body.SoldBefore, api.TimeOf(c.Router.LogTime())))
+	return warnings.Join(warning, c.shippedBundleWarning(skus))
 }
 
 // findUnknownSKUs returns the names that no SKU has. It omits the names that the client's token may not read.

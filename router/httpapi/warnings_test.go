@@ -34,9 +34,7 @@ func TestWholeReturnWarnsIfUnitsStaySold(t *testing.T) {
 	returnAll := func(from, key string) string {
 		return h.do("POST", order+"/return", `{"from":"`+from+`"}`, "Idempotency-Key: "+key).warning()
 	}
-	h.wantWarning("an early return", returnAll("shipped", "early"), "still has 3 sold units, because this return takes only units whose shipment")
 	h.do("POST", order+"/ship", `{"lines":[{"sku":"mug","quantity":2}]}`, "Idempotency-Key: parcel").wantStatus(http.StatusOK)
-	h.wantWarning("the replay", returnAll("shipped", "early"), "still has 3 sold units")
 	h.wantWarning("a late cancellation", returnAll("unshipped", "cancel"), "still has 2 sold units, because this return takes only units that have not")
 	h.wantWarning("a read", h.do("GET", order, "").warning(), "")
 	h.wantWarning("the last return", returnAll("shipped", "last"), "")
@@ -64,9 +62,11 @@ func TestRefundWithLinesWorksInEitherOrder(t *testing.T) {
 
 func TestBatchPutsWarningIntoItsReservation(t *testing.T) {
 	h := newHarness(t)
-	id := strings.TrimPrefix(h.sellUnits("mug", 1, "ann"), "/v1/reservations/")
+	order := h.sellUnits("mug", 1, "ann")
+	h.do("POST", order+"/ship", "").wantStatus(http.StatusOK)
+	id := strings.TrimPrefix(order, "/v1/reservations/")
 	var batch api.BatchAnswer
-	body := fmt.Sprintf(`{"actions":[{"op":"confirm","id":"invalid"},{"op":"return","id":%q,"from":"shipped"},{"op":"confirm","id":%[1]q}]}`, id)
+	body := fmt.Sprintf(`{"actions":[{"op":"confirm","id":"invalid"},{"op":"return","id":%q,"from":"unshipped"},{"op":"confirm","id":%[1]q}]}`, id)
 	h.do("POST", "/v1/actions/batch", body).wantStatus(http.StatusOK).decode(&batch)
 	h.wantWarning("the return", batch.Results[1].Reservation.Warning, "still has 1 sold unit,")
 	h.wantWarning("the confirmation", batch.Results[2].Reservation.Warning, "")
@@ -189,19 +189,6 @@ func TestResumeWarnsOfInterruptedDraw(t *testing.T) {
 	h.do("POST", "/v1/skus/shoe-41/pause", "").wantStatus(http.StatusOK)
 	h.wantWarning("the resume", h.do("POST", "/v1/skus/shoe-41/resume", "").warning(), "Without a new draw")
 	h.wantWarning("its retry", h.do("POST", "/v1/skus/shoe-41/resume", "").warning(), "")
-}
-
-func TestCutoffInAnotherTimeZoneWarns(t *testing.T) {
-	const warning = "Check its time zone"
-	for ahead, want := range map[time.Duration]string{-time.Hour: "", 9 * time.Minute: "", 2 * time.Hour: warning, 14 * time.Hour: warning, 15 * time.Hour: ""} {
-		h := newHarness(t)
-		h.sellFourMugs()
-		cutoff := h.fromNow(ahead)
-		imported := h.importFile("existing=count&counted_at="+h.fromNow(-time.Second)+"&shipped="+cutoff, "sku,on_hand\nmug,6\n")
-		h.wantWarning(fmt.Sprint("an import, ", ahead), importWarning(imported, api.ImportWarningFutureCutoff), want)
-		h.wantWarning(fmt.Sprint("a shipment, ", ahead), h.do("POST", "/v1/skus/mug/ship", `{"sold_before":"`+cutoff+`"}`).warning(), want)
-		h.wantWarning(fmt.Sprint("a bulk change, ", ahead), h.postBulk("", `{"all":true,"sold_before":"`+cutoff+`"}`).Warning, want)
-	}
 }
 
 func TestMovementBefore2000IsRejected(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"stockade/router/api"
 	"stockade/router/bulk"
 	"stockade/router/stockfile"
-	"stockade/router/warnings"
 )
 
 // A count includes the sold units that are still in the warehouse. If a SKU has sales but no reported shipment, the
@@ -147,17 +146,6 @@ func (s *step) stockAfterShipment(shipped int64) *api.StockAfterShipment {
 		Committed: committed,
 		Available: max(0, s.After-s.current.levels.Reserved-committed-policy.SafetyStock+policy.BackorderLimit),
 	}
-}
-
-// futureCutoffWarning returns the warning for a first count whose cutoff probably has the wrong time zone, or nil.
-func (im *Import) futureCutoffWarning(s *step) *api.ImportWarning {
-	if s.err != nil || s.Shipment == nil || s.Shipment.Shipped == 0 || im.ShipmentCutoff == cutoffOfAllOrders {
-		return nil
-	}
-	if detail := warnings.CutoffInFuture(im.ShipmentCutoff, im.plannedAt); detail != "" {
-		return &api.ImportWarning{Code: api.ImportWarningFutureCutoff, Detail: detail}
-	}
-	return nil
 }
 
 // undatedCountError returns the error for a count that has only a book inventory, which still includes the

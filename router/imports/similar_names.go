@@ -102,9 +102,7 @@ func (im *Import) warnAboutSimilarGroups(ctx context.Context) {
 		}
 	})
 	for _, s := range joining {
-		// A result has one warning. The summary still has the one about buyer IDs if any other row needs it.
-		mayReplace := s.Warning == nil || s.Warning == buyerNotRequiredWarning
-		if other := spellings.add(s.put.LimitGroup); other != "" && mayReplace {
+		if other := spellings.add(s.put.LimitGroup); other != "" && s.Warning == nil { // A result has one warning.
 			s.Warning = &api.ImportWarning{
 				Code: api.ImportWarningSimilarLimitGroup,
 				Detail: fmt.Sprintf("The limit group %q differs from the group %q only in case, so a buyer can use the limit "+

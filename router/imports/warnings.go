@@ -35,7 +35,7 @@ func (im *Import) addWarnings(ctx context.Context) {
 					" only in case, and has its own stock.",
 			}
 		}
-		s.Warning = cmp.Or(im.futureCutoffWarning(s), im.firstWarning(row, &s.ImportResult))
+		s.Warning = im.firstWarning(row, &s.ImportResult)
 		s.Opening = im.checkOpening(row, s)
 		s.checkWaitlist()
 	}
@@ -74,33 +74,10 @@ func (im *Import) warningsOfRow(row *stockfile.Row, result *api.ImportResult) (w
 				"To change the stock, edit the column on_hand instead, and import the file as an inventory count.",
 		})
 	}
-	if result.Outcome == api.ImportCreated && createsLimitWithoutBuyerRequired(result.Rules) {
-		warnings = append(warnings, buyerNotRequiredWarning)
-	}
 	if row.MergeWarning != nil && (result.Outcome == api.ImportCreated || changesStock) {
 		warnings = append(warnings, row.MergeWarning)
 	}
 	return warnings
-}
-
-// buyerNotRequiredWarning is the warning for a row that leaves its SKU with a per-buyer limit that requests can bypass.
-var buyerNotRequiredWarning = &api.ImportWarning{
-	Code: api.ImportWarningBuyerNotRequired,
-	Detail: "Reservations without a buyer ID bypass the per-buyer limit. " +
-		`To reject them, enter "yes" in the column "buyer_required".`,
-}
-
-// createsLimitWithoutBuyerRequired reports whether the rules of a new SKU, which omit default values, have max_per_buyer
-// but not buyer_required.
-func createsLimitWithoutBuyerRequired(rules api.MergePatch) bool {
-	return strings.Contains(string(rules), `"max_per_buyer":`) && !strings.Contains(string(rules), `"buyer_required":`)
-}
-
-// changesToLimitWithoutBuyerRequired reports whether an update sets max_per_buyer without buyer_required, or removes
-// buyer_required from a SKU that has such a limit.
-func changesToLimitWithoutBuyerRequired(before, after *api.PatchSKURequest) bool {
-	isChanged := before.MaxPerBuyer != after.MaxPerBuyer || before.BuyerRequired != after.BuyerRequired
-	return isChanged && after.MaxPerBuyer > 0 && !after.BuyerRequired
 }
 
 // keepsStockOfExistingSKU reports whether a row leaves the stock of its SKU unchanged, either because it is accepted
@@ -175,7 +152,7 @@ func (im *Import) summarizeWarnings(s *api.ImportSummary, resultOf ResultFunc) {
 // codesThatListSKUs are the codes of the warnings that a summary introduces with the affected SKUs.
 var codesThatListSKUs = []string{
 	api.ImportWarningUntracked, api.ImportWarningStillTracked, api.ImportWarningQuantityNotApplied,
-	api.ImportWarningBuyerNotRequired, api.ImportWarningPossiblyAlteredSKU, api.ImportWarningRowsDiffer,
+	api.ImportWarningPossiblyAlteredSKU, api.ImportWarningRowsDiffer,
 	api.ImportWarningRecentCount, api.ImportWarningIncludedInCount, api.ImportWarningShippedIgnored,
 	api.ImportWarningUntimedCount, api.ImportWarningSimilarLimitGroup,
 }

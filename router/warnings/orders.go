@@ -23,16 +23,10 @@ func OrderActionOf(a *api.Action) OrderAction {
 // Warning returns the warning for the action, given the reservation in its result. The result does not say how many units
 // have moved, so the warning describes only the state that the action has left. A replay therefore warns like its original.
 func (a OrderAction) Warning(order *allocator.Reservation) string {
-	switch {
-	case !a.IsWholeOrder:
-		return "" // The ledger rejects lines that it cannot apply.
-	case a.Op == api.ActionReturn:
-		return unitsStaySold(a.From, order)
-	case a.Op == api.ActionShip && wasCanceledBeforeShipment(order):
-		return "Nothing was recorded as shipped, because the order was canceled and its units went back on sale. " +
-			"If the goods have left the warehouse, recall them, or remove their units with a stock adjustment."
+	if a.Op != api.ActionReturn || !a.IsWholeOrder { // The ledger rejects lines that it cannot apply.
+		return ""
 	}
-	return ""
+	return unitsStaySold(a.From, order)
 }
 
 // unitsStaySold returns the warning for the return of a whole order that has taken only one kind of units.
@@ -62,24 +56,9 @@ func HasShippedUnits(order *api.Reservation) bool {
 	return sumUnits(order.Lines) > sumUnits(order.Unshipped)
 }
 
-// NoShipmentToCancel returns the warning for the cancellation of all shipments of an order, given its state before.
-func NoShipmentToCancel(order *api.Reservation) string {
-	if HasShippedUnits(order) {
-		return ""
-	}
-	return "No shipment was canceled, because the order has no units that are recorded as shipped. " +
-		"If the warehouse has yet to report the shipment, cancel it after that report, with a new idempotency key."
-}
-
 func sumUnits(lines []api.Line) (units int64) {
 	for _, line := range lines {
 		units += line.Quantity
 	}
 	return units
-}
-
-// wasCanceledBeforeShipment reports whether all units of an order were returned, and none has shipped. The short form of a
-// purged order has no lines, and does not show that.
-func wasCanceledBeforeShipment(order *allocator.Reservation) bool {
-	return len(order.Lines) > 0 && !order.HasRemainingUnits() && len(order.Shipped) == 0
 }

@@ -33,8 +33,17 @@ const (
 	awaitTurnAdvice           = "Retry at that time, unless the buyer's availability says that the sale has ended. Calling earlier or more often does not change the turn. A request without buyer_id gets the last turn."
 	awaitTurnWithNewKeyAdvice = "The reservation is unchanged. Retry at that time with a new Idempotency-Key, unless the buyer's availability says that the sale has ended."
 	reenterShortageAdvice     = "Repeat the missing restocks and returns, and then retry with the same key."
+	canceledOrderAdvice       = "Do not send the goods. If they have left the warehouse, recall them, or remove their units with /adjust on the admin port."
 	restockInsteadAdvice      = "If the returned units can be sold again, add them with /restock on the admin port."
 )
+
+// noShipmentDetailByOp has the details for the requests that take all shipped units of an order without a shipment.
+var noShipmentDetailByOp = map[string]string{
+	"return": "Cannot return shipped units, because no shipment of this order has been reported. " +
+		`Report the shipment, and then retry with the same Idempotency-Key. If the goods never left, set from to "unshipped".`,
+	"cancel_shipment": "Cannot cancel a shipment, because no shipment of this order has been reported. " +
+		"If the report is still to come, retry after it with the same Idempotency-Key.",
+}
 
 // rejectionDefinitions defines the error code for each of the ledger's result codes that can reach a client, except OK.
 var rejectionDefinitions = []definition{
@@ -66,7 +75,7 @@ var rejectionDefinitions = []definition{
 		Explanation: api.Explanation{
 			Status: http.StatusUnprocessableEntity,
 			Title:  "Idempotency key expired",
-			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. A /change request gets this error if its key is older than the retention period. After a restore from a backup, a key that was generated before the restore also gets this error. That check applies to reserve, waitlist, change, exchange, cancel-shipment and count requests, to shipments and returns that list their lines, and to resetting all buyers or clearing a waitlist. Any of these requests, and also a restock, adjustment or move, gets this error if its key may have been purged before the cluster was upgraded to format version 5.",
+			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. A /change request gets this error if its key is older than the retention period. After a restore from a backup, a key that was generated before the restore also gets this error. That check applies to reserve, waitlist, change, exchange, cancel-shipment and count requests, to shipments and returns that list their lines, and to resuming a SKU, resetting buyers or clearing a waitlist. Any of these requests, and also a restock, adjustment or move, gets this error if its key may have been purged before the cluster was upgraded to format version 5.",
 			Done:   "This request changed nothing. An earlier request with the same key may have been applied.",
 			Do:     "Look up the original request in your own records, by reservation ID or reference. If you still need to send this request, use a new key. GET /v1/cluster reports the retention period as retention_seconds.",
 		},
@@ -104,11 +113,12 @@ var rejectionDefinitions = []definition{
 		detailTemplate: "Reservation {reservation} was canceled at {ended}.",
 		detailTemplateByOp: map[string]string{
 			"confirm": "Cannot confirm reservation {reservation} (status: {status}): it was canceled, or all of its units were returned. Create a new reservation if the buyer still wants the units.",
+			"ship":    "Cannot ship reservation {reservation}: the order was canceled, and its units went back on sale. " + canceledOrderAdvice,
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Reservation canceled",
-			What:   "The reservation was canceled, or all of its units were returned.",
+			What:   "The reservation was canceled, or all of its units were returned. The shipment of an order gets this error if the whole order was canceled before it shipped.",
 			Do:     "Create a new reservation if the buyer still wants the units.",
 		},
 	},
@@ -182,19 +192,19 @@ var rejectionDefinitions = []definition{
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Lines exceed the reservation",
-			What:   "A line in the request has more units than the reservation, or names a SKU that is not in the reservation. A return of shipped units also gets this error if their shipment has not been reported yet.",
-			Do:     "Read the reservation and correct the lines. If you are returning shipped units, report their shipment first, and then retry the return.",
+			What:   "A line in the request has more units than the reservation, or names a SKU that is not in the reservation. A return of shipped units or a canceled shipment also gets this error if the shipment has not been reported yet.",
+			Do:     "Read the reservation and correct the lines. If you are returning shipped units or canceling a shipment, report the shipment first, and then retry with the same key.",
 		},
 	},
 	{
 		resultCode:     allocator.CodeReturnSourceRequired,
 		fieldPointer:   "/from",
-		detailTemplate: "The reservation has both shipped and unshipped units of SKU {sku}, so the return is ambiguous.",
+		detailTemplate: "Units of SKU {sku} have shipped, and the return does not say whether they came back.",
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Return source required",
-			What:   "The reservation is partially shipped. The return could refer to units that the buyer sent back, or to unshipped units that the buyer no longer wants.",
-			Do:     `Set the from field to "shipped" or "unshipped".`,
+			What:   "The return has no from field, and could take units that have shipped. If it was meant to cancel the order, those units would go on sale while the buyer has them.",
+			Do:     `Set the from field to "shipped" for goods that came back, or to "unshipped" to cancel units that never left. You can retry with the same key.`,
 		},
 	},
 	{
@@ -347,6 +357,7 @@ var rejectionDefinitions = []definition{
 		adviceByOp: map[string]string{
 			anyOp:         trackingFixedAdvice,
 			"put_sku":     trackingFixedAdvice + rejectedPutKeyAdvice,
+			"patch_sku":   trackingFixedAdvice + rejectedPutKeyAdvice,
 			"import_skus": "Leave that column empty to keep the current value. To change the value, delete the SKU and import it again.",
 		},
 		Explanation: api.Explanation{
@@ -387,13 +398,14 @@ var rejectionDefinitions = []definition{
 		fieldPointer:   "/buyer_id",
 		detailTemplate: "SKU {sku} can be reserved only with a buyer_id.",
 		detailTemplateByOp: map[string]string{
-			"exchange": "SKU {sku} requires a buyer_id, but this reservation has none. Create a separate reservation for it.",
+			"exchange": "SKU {sku} requires a buyer_id, but this reservation has none. Create a separate reservation for it. To exchange a unit for another of the same limit_group, set within_limit_group and use a new Idempotency-Key.",
+			"change":   "SKU {sku} requires a buyer_id, but this reservation has none. Create a separate reservation for it with a buyer_id, such as a guest's session ID.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Buyer ID required",
-			What:   "The SKU's policy sets buyer_required, and the request has no buyer_id.",
-			Do:     "Add buyer_id to the request. Use the same buyer_id in every retry, because idempotency keys are scoped to the buyer.",
+			What:   "The SKU's policy sets max_per_buyer or buyer_required, and the request has no buyer_id.",
+			Do:     "Add buyer_id to the request. For a guest, send a session ID. Use the same buyer_id in every retry, because idempotency keys are scoped to the buyer.",
 		},
 	},
 	{
@@ -414,7 +426,7 @@ var rejectionDefinitions = []definition{
 	},
 	{
 		resultCode:     allocator.CodeSaleNotOpen,
-		detailTemplate: "The sale of SKU {sku} has not started or has already ended.",
+		detailTemplate: "The sale of SKU {sku} is not open.",
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Sale not open",
@@ -530,7 +542,7 @@ var rejectionDefinitions = []definition{
 			"change_skus": "Use a smaller quantity, or wait until the open reservations end. To record a loss anyway, send delta with allow_negative.",
 			"move":        "Move fewer units, or wait until more are available and retry with a new Idempotency-Key.",
 			"put_sku":     lowerSafetyStockAdvice + rejectedPutKeyAdvice,
-			"patch_sku":   lowerSafetyStockAdvice,
+			"patch_sku":   lowerSafetyStockAdvice + rejectedPutKeyAdvice,
 			"import_skus": lowerSafetyStockAdvice,
 		},
 		adviceIfNoneLeftByOp: map[string]string{
@@ -543,7 +555,7 @@ var rejectionDefinitions = []definition{
 			Status: http.StatusConflict,
 			Title:  "Units are reserved or committed",
 			What:   "The SKU has too few available units for this adjustment, move or safety stock increase. Deleting a SKU returns this code while the SKU has reserved or backordered units. If you report shipments, committed units also prevent the deletion.",
-			Do:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end. To record a loss that has already happened, set allow_negative on the adjustment or bulk change. A rejected adjustment does not use up its Idempotency-Key, so you can send that key again. For a move or a PUT request, use a new key.",
+			Do:     "Use a smaller quantity, or pause the SKU and wait until its open reservations end. To record a loss that has already happened, set allow_negative on the adjustment or bulk change. A rejected adjustment does not use up its Idempotency-Key, so you can send that key again. For a move, a PUT or a PATCH, use a new key.",
 		},
 	},
 	{

@@ -1,0 +1,36 @@
+package router
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/router/api"
+)
+
+// TestBackAtIsOnlyReplayed retries a temporary allocation that an earlier release has applied, and then sends a new one.
+func TestBackAtIsOnlyReplayed(t *testing.T) {
+	const backAt = 4_000_000_000_000
+	c := newFakeCluster(t, 3)
+	r := c.router(t)
+	mustCreateSKU(t, r, "lamp", 10)
+	mustCreateSKU(t, r, "outlet", 0)
+	c.Allocate(allocator.MoveStock{
+		Key:         r.hasher.commandKey(domainMove, "lamp", "old"),
+		Fingerprint: r.hasher.fingerprint(newCanonicalBody(domainMove).text("lamp").text("outlet").number(3).number(backAt)),
+		SKU:         "lamp", To: "outlet", Quantity: 3, BackAt: backAt,
+	})
+	request := &api.MoveRequest{ToSKU: "outlet", Quantity: 3, BackAt: backAt}
+	if res, err := r.Move(t.Context(), "lamp", "old", request); err != nil || !res.Replayed {
+		t.Errorf("the retry returned %+v and %v, want a replay", res, err)
+	}
+	_, err := r.Move(t.Context(), "lamp", "new", request)
+	if invalid, ok := errors.AsType[*Invalid](err); !ok || !strings.Contains(invalid.Errors[0].Detail, "docs/selling/quotas.md") {
+		t.Errorf("a new allocation returned %v, want an error that names the page on quotas", err)
+	}
+	expectAvailable(t, r, "after both requests", map[string]allocator.Quantity{"lamp": 7, "outlet": 3})
+	if _, err := r.Move(t.Context(), "lamp", "new", &api.MoveRequest{ToSKU: "outlet", Quantity: 3}); err != nil {
+		t.Errorf("a plain move with the rejected key returned %v, want success", err)
+	}
+}
