@@ -12,12 +12,18 @@ import (
 )
 
 const (
-	// devClockTimeout limits an advance. It is longer than the default timeout, because test machines are often busy.
+	// devClockTimeout limits one step of an advance. It is longer than the default timeout, because test machines are often busy.
 	devClockTimeout = 30 * time.Second
 
 	// devClockPollInterval is how often an advance checks whether the cluster has caught up. The check is cheap, because
 	// all nodes run in this process.
 	devClockPollInterval = 2 * time.Millisecond
+
+	// devClockPrecision is the longest time by which a step of an advance passes an expiry, at first.
+	devClockPrecision api.Time = 1000
+	// devClockStepsPerDoubling is the number of steps after which that time doubles, so that thousands of expiries do not take
+	// thousands of steps.
+	devClockStepsPerDoubling = 4
 )
 
 // devClockLimit is the earliest time to which a DevClock cannot be advanced.
@@ -44,6 +50,59 @@ func (r *clusterOps) AdvanceDevClock(ctx context.Context, to api.Time) (api.Time
 	if to >= devClockLimit {
 		return 0, invalidField(api.FieldAt("/to", "must be before "+devClockLimit.String()))
 	}
+	// A reservation ends when its shard notices the expiry. Its retention period and the next offer of a waitlist start only
+	// then, so the clock stops at each expiry on its way.
+	for step := 0; ; step++ {
+		stop, err := r.findNextDevClockStop(ctx, to, devClockPrecision<<(step/devClockStepsPerDoubling))
+		if err != nil {
+			return 0, errorAfterPartialChange(err, step > 0)
+		}
+		now, err := r.stepDevClock(ctx, stop)
+		if err != nil || now >= to {
+			return now, errorAfterPartialChange(err, step > 0)
+		}
+	}
+}
+
+// findNextDevClockStop returns a time that is at most precision after the next expiry. It returns to if that is earlier.
+func (r *clusterOps) findNextDevClockStop(ctx context.Context, to, precision api.Time) (api.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, devClockTimeout)
+	defer cancel()
+	if expires, err := r.expiresAnyBy(ctx, to); !expires {
+		return to, err
+	}
+	tooEarly, lateEnough := api.TimeOf(r.logTime()), to
+	for lateEnough-tooEarly > precision {
+		middle := tooEarly + max(precision, (lateEnough-tooEarly)/2)
+		expires, err := r.expiresAnyBy(ctx, middle)
+		switch {
+		case err != nil:
+			return 0, err
+		case expires:
+			lateEnough = middle
+		default:
+			tooEarly = middle
+		}
+	}
+	return min(to, tooEarly+precision), nil
+}
+
+// expiresAnyBy reports whether a reservation, an offer or a waitlist entry expires between now and a time.
+func (r *clusterOps) expiresAnyBy(ctx context.Context, at api.Time) (bool, error) {
+	for shard := range allocator.ShardID(r.activeShardCount()) {
+		preview, err := r.dispatcher.PreviewTimeAdvance(ctx, shard, at.Time)
+		if err != nil {
+			return false, asUnavailable(err)
+		}
+		if e := preview.Effects; e.ExpiringReservations+e.ExpiringOffers+e.ExpiringWaitlistEntries > 0 {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// stepDevClock is AdvanceDevClock without stops on the way.
+func (r *clusterOps) stepDevClock(ctx context.Context, to api.Time) (api.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, devClockTimeout)
 	defer cancel()
 	now := max(to, api.TimeOf(r.logTime()))
