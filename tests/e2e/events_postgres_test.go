@@ -78,6 +78,8 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 	t.Run("a restore of purged orders", func(t *testing.T) { checkRestoreOfPurgedOrders(t, db) })
 	t.Run("receipts", func(t *testing.T) { checkReceipts(t, db) })
 	t.Run("unshipped units", func(t *testing.T) { checkUnshippedUnits(t, db) })
+	t.Run("shipments by time", func(t *testing.T) { checkShipmentsByTime(t, db) })
+	t.Run("a shipment of many orders", func(t *testing.T) { checkShipmentOfManyOrders(t, db) })
 	t.Run("a replayed sale", func(t *testing.T) { checkReplayedSale(t, db) })
 	t.Run("a return without totals", func(t *testing.T) { checkReturnWithoutTotals(t, db) })
 	t.Run("the cost of a sale", func(t *testing.T) { checkCostOfSale(t, db) })

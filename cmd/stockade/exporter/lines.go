@@ -39,7 +39,7 @@ ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity, shipp
 // lineUnits contains the numbers in a row of stockade_lines. The quantity excludes returned units.
 type lineUnits struct {
 	quantity, shipped, returned int64
-	unshipped                   pgtype.Int8 // Only applyUnshipped changes this field.
+	unshipped                   pgtype.Int8 // Only applyUnshipped and applyPurge change this field.
 }
 
 // lineQuantity is a row of a query that selects a number of units for each line.
@@ -128,6 +128,10 @@ func (b *orderBatch) findOrAdd(id string) *order {
 // apply changes the order that an event concerns, and adds the movements that the change causes.
 func (b *orderBatch) apply(e *api.Event) {
 	switch r := e.Data.Reservation; {
+	case e.Type == eventOrderReread:
+		b.applyReread(r)
+	case e.Type == eventOrderPurged:
+		b.applyPurge(r)
 	case e.Type == api.EventReturnedLate:
 		b.applyLateReturn(e)
 	case e.Type == api.EventExchanged:
@@ -262,7 +266,7 @@ func (b *orderBatch) applyReceiptTotals(e *api.Event) {
 // that figure makes it unknown, because the stored one may be out of date.
 func (b *orderBatch) applyUnshipped(e *api.Event) {
 	o := b.orders[reservationID(e)]
-	if o == nil {
+	if o == nil || e.Type == eventOrderPurged {
 		return
 	}
 	var unshipped []api.Line

@@ -29,7 +29,7 @@ type Postgres struct {
 	// Timeout limits the write of one batch, so that a server that hangs causes an error.
 	Timeout time.Duration
 
-	// Cluster provides the facts that events lack after a restore or a gap.
+	// Cluster provides the facts that events lack after a restore, a gap or a shipment by time.
 	Cluster Cluster
 	Log     *slog.Logger
 
@@ -213,6 +213,12 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 			return Result{}, err
 		}
 	}
+	delivered := len(events)
+	shipped, events := splitShipmentsByTime(events)
+	shipments, err := p.rereadShippedOrders(ctx, shipped, events)
+	if err != nil {
+		return Result{}, fmt.Errorf("update the orders of a shipment by time: %w", err)
+	}
 	deletions, err := p.findOmittedSKUs(ctx, events, after)
 	if err != nil {
 		return Result{}, fmt.Errorf("find deleted SKUs: %w", err)
@@ -226,11 +232,11 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 		return Result{}, err
 	}
 	p.queueSKUDeletions(batch, deletions)
-	if err := p.commit(ctx, batch, append(slices.Clip(events), deletions...), after); err != nil {
+	if err := p.commit(ctx, batch, slices.Concat(events, deletions, shipments), after); err != nil {
 		return Result{}, err
 	}
 	p.cursor = after
-	return Result{Delivered: len(events)}, nil
+	return Result{Delivered: delivered}, nil
 }
 
 // commit runs a batch in one transaction, together with the statements that apply the events to lines, movements and

@@ -48,7 +48,7 @@ UPDATE stockade_reservations r SET updated_at = n.at, lost_at = NULL
 FROM unnest($1::text[], $2::timestamptz[]) AS n (id, at) WHERE r.id = n.id`
 )
 
-// changedOrder is a stored reservation that may differ from the restored cluster.
+// changedOrder is a stored reservation that may differ from the cluster.
 type changedOrder struct {
 	ID string
 	// SoldSince is the earliest time at which the order can have been sold. It is nil if the order cannot be lost,
