@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"stockade/router/api"
 	"stockade/tests/checker"
 )
 
@@ -47,13 +48,13 @@ func (b *campaignBuyer) extend(call checker.Call, ttl time.Duration) {
 }
 
 // returnUnits returns all units of a sale, sometimes in several parts. It sends some returns to two nodes at once.
-func (b *campaignBuyer) returnUnits(call checker.Call) {
+func (b *campaignBuyer) returnUnits(call checker.Call, from api.ReturnFrom) {
 	sold := call.Units
 	for left, part := sold, 1; left > 0; part++ {
 		call.OperationKey, call.Units = fmt.Sprintf("%s-return-%d", call.Key, part), 1+b.rand.IntN(left)
-		var body any
+		body := api.ReturnRequest{From: from}
 		if call.Units < left || b.rand.IntN(2) == 0 { // A request without lines returns all remaining units.
-			body = map[string]any{"lines": []map[string]any{{"sku": call.SKU, "quantity": call.Units}}}
+			body.Lines = []api.Line{{SKU: call.SKU, Quantity: int64(call.Units)}}
 		}
 		got := b.sendAction(call, checker.Return, body, b.rand.IntN(4) == 0)
 		if got.Outcome != checker.Sold && got.Outcome != checker.FullyReturned {

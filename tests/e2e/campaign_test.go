@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
 	"stockade/tests/checker"
 	"stockade/tests/harness/apitest"
 	"stockade/tests/harness/proctest"
@@ -212,11 +213,13 @@ func (b *campaignBuyer) placeOrder(key string) {
 	if action != checker.Confirm || done.Outcome != checker.Sold {
 		return
 	}
+	var from api.ReturnFrom
 	if b.rand.IntN(2) == 0 {
 		b.sendAction(call, checker.Ship, nil, b.rand.IntN(4) == 0)
+		from = api.FromShipped
 	}
 	if b.rand.IntN(3) == 0 {
-		b.returnUnits(call)
+		b.returnUnits(call, from)
 	}
 }
 

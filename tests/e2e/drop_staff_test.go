@@ -86,8 +86,7 @@ func checkDropCount(d *dropItem) {
 func checkDropMoves(d *dropItem) {
 	d.giveTenAndSellTwo()
 	partner := d.createOtherSKU(0)
-	allocation := api.MoveRequest{ToSKU: partner, Quantity: 5, BackAt: api.TimeOf(time.Now().Add(time.Hour))}
-	d.post(d.Ops, "/v1/skus/"+d.sku+"/move", allocation)
+	d.post(d.Ops, "/v1/skus/"+d.sku+"/move", api.MoveRequest{ToSKU: partner, Quantity: 5})
 	d.followRemedy("5 fewer", " external")
 	d.post(d.Ops, "/v1/skus/"+partner+"/move", api.MoveRequest{ToSKU: d.sku, Quantity: 4})
 	d.followRemedy("4 more", " external")

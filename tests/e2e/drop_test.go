@@ -128,7 +128,7 @@ func checkDropAftermath(d *dropItem) {
 	d.run("give", "7", "summer")
 	d.expect(41, 7) // The first drop's waitlist gets nothing.
 	d.act(d.reserve(7), "confirm", http.StatusOK)
-	d.act(shipped, "return", http.StatusOK)
+	d.post(d.HTTP, "/v1/reservations/"+shipped+"/return", api.ReturnRequest{From: api.FromShipped})
 	d.endSale()
 	d.run("take-back")
 	d.expect(42, 0)

@@ -194,6 +194,7 @@ func (c *openAPIChecker) checkCoverage() {
 		"POST /v1/reservations/{id}/cancel-shipment": 410,
 		// These requests have no body that could differ, so only a key from before a restore gets 422.
 		"DELETE /v1/skus/{sku}/buyers": 422, "DELETE /v1/skus/{sku}/waitlist": 422,
+		"DELETE /v1/skus/{sku}/buyers/{buyer}": 422, "POST /v1/skus/{sku}/resume": 422,
 	}
 	c.t.Helper()
 	for path, item := range c.doc.Root["paths"].(map[string]any) {
@@ -282,6 +283,9 @@ func (c *openAPIChecker) checkSKUAdministration() {
 		c.expect(404, "sku-not-found", path, "missing", "")
 		c.expect(400, "invalid-request", path, "halted", `{"now":true}`)
 	}
+	const resume = "POST /v1/skus/{sku}/resume"
+	c.expect(412, "precondition-failed", resume, "halted", "", `If-Match: "999"`)
+	c.expect(200, "", resume, "plain", "", "Idempotency-Key: resume")
 }
 
 // checkSKUPatches covers PATCH. Changing one field of a SKU whose sale has not opened must not open the sale.
@@ -289,18 +293,20 @@ func (c *openAPIChecker) checkSKUPatches() {
 	const patch = "PATCH /v1/skus/{sku}"
 	c.expect(201, "", putSKU, "january", `{"on_hand":50,"sale_starts_at":"2999-01-01T00:00:00Z"}`)
 	c.expect(200, "", patch, "january", `{"max_per_buyer":2}`, "Content-Type: application/merge-patch+json")
-	c.expect(409, "sale-not-open", "POST /v1/reservations", "", `{"sku":"january","quantity":1}`)
+	c.expect(409, "sale-not-open", "POST /v1/reservations", "", `{"sku":"january","quantity":1,"buyer_id":"cy"}`)
 	window := string(c.expect(200, "", "GET /v1/skus/{sku}/availability", "january", "").Body)
 	if !strings.Contains(window, `"status":"not_open","available":0,`) || !strings.Contains(window, `"opens_at":"2999-01-01T00:00:00.000Z"`) {
 		c.t.Errorf("before the sale opens, the availability is %s, want not_open with opens_at", window)
 	}
 	c.expect(409, "sale-start-dropped", putSKU, "january", `{"max_per_buyer":2}`)
 	c.expect(200, "", patch, "january", `{"sale_starts_at":null}`, `If-Match: "2"`)
-	c.expect(201, "", "POST /v1/reservations", "", `{"sku":"january","quantity":1}`)
+	c.expect(201, "", "POST /v1/reservations", "", `{"sku":"january","quantity":1,"buyer_id":"cy"}`)
 	c.expect(412, "precondition-failed", patch, "january", `{}`, `If-Match: "2"`)
 	c.expect(409, "below-reserved", patch, "january", `{"safety_stock":50}`)
 	c.expect(404, "sku-not-found", patch, "missing", `{}`)
 	c.expect(400, "invalid-request", patch, "january", `{"on_hand":1}`)
+	c.expect(200, "", patch, "january", `{"low_at":1}`, "Idempotency-Key: low")
+	c.expect(422, "idempotency-key-reused", patch, "january", `{"low_at":2}`, "Idempotency-Key: low")
 }
 
 func (c *openAPIChecker) checkReserve() {
@@ -309,14 +315,15 @@ func (c *openAPIChecker) checkReserve() {
 	c.expect(201, "", reserve, "", single, "Idempotency-Key: k1")
 	c.expect(201, "", reserve, "", single, "Idempotency-Key: k1")
 	c.expect(422, "idempotency-key-reused", reserve, "", strings.Replace(single, `"quantity":1`, `"quantity":2`, 1), "Idempotency-Key: k1")
-	c.expect(201, "", reserve, "", `{"lines":[{"sku":"a","quantity":1},{"sku":"plain","quantity":2}]}`)
+	c.expect(201, "", reserve, "", `{"lines":[{"sku":"a","quantity":1},{"sku":"plain","quantity":2}],"buyer_id":"cy"}`)
+	c.expect(400, "buyer-required", reserve, "", `{"sku":"a","quantity":1}`)
 	c.expect(400, "invalid-request", reserve, "", `{"sku":"a","quantity":0}`)
 	c.expect(400, "invalid-request", reserve, "", `{`)
 	c.expect(404, "sku-not-found", reserve, "", `{"sku":"missing","quantity":1}`)
 	c.expect(201, "", reserve, "", single, "Idempotency-Key: 01890a5d-ac96-774b-bcce-b302099a8057") // a UUIDv7 from 2023
-	c.expect(400, "ttl-limit-exceeded", reserve, "", `{"sku":"a","quantity":1,"ttl_seconds":7200}`)
+	c.expect(400, "ttl-limit-exceeded", reserve, "", `{"sku":"a","quantity":1,"buyer_id":"cy","ttl_seconds":7200}`)
 	for code, body := range map[string]string{
-		"quantity-limit-exceeded": `{"sku":"a","quantity":51}`,
+		"quantity-limit-exceeded": `{"sku":"a","quantity":51,"buyer_id":"cy"}`,
 		"buyer-limit-exceeded":    `{"sku":"a","quantity":10,"buyer_id":"ann"}`,
 		"sale-not-open":           `{"sku":"closed","quantity":1}`,
 		"sku-paused":              `{"sku":"halted","quantity":1}`,
@@ -349,9 +356,9 @@ func (c *openAPIChecker) checkWaitlist() {
 		c.t.Errorf("the waitlist entry is %+v, want the status waiting and the first position", r)
 	}
 	c.expect(422, "idempotency-key-reused", join, "", `{"sku":"awaited","quantity":2,"buyer_id":"ann"}`, "Idempotency-Key: wait")
-	c.expect(400, "invalid-request", join, "", `{"sku":"awaited","quantity":1}`)
-	c.expect(404, "sku-not-found", join, "", `{"sku":"missing","quantity":1,"buyer_id":"ann"}`)
-	c.expect(409, "sku-paused", join, "", `{"sku":"halted","quantity":1,"buyer_id":"ann"}`)
+	c.expect(400, "invalid-request", join, "", `{"sku":"awaited","quantity":1}`, "Idempotency-Key: guest")
+	c.expect(404, "sku-not-found", join, "", `{"sku":"missing","quantity":1,"buyer_id":"ann"}`, "Idempotency-Key: missing")
+	c.expect(409, "sku-paused", join, "", `{"sku":"halted","quantity":1,"buyer_id":"ann"}`, "Idempotency-Key: halted")
 	c.expect(409, "reservation-waiting", "POST /v1/reservations/{id}/confirm", r.ID, "")
 	c.expect(200, "", "POST /v1/skus/{sku}/restock", "awaited", `{"quantity":1}`, "Idempotency-Key: at-last")
 	await.Eventually(c.t, "the unit is reserved", func() error {
@@ -395,7 +402,7 @@ func (c *openAPIChecker) checkReservationActions() {
 	c.expect(409, "reservation-confirmed", extend, sold, ttl)
 	c.expect(200, "", returnUnits, sold, lines, "Idempotency-Key: back")
 	c.expect(422, "idempotency-key-reused", returnUnits, sold, "", "Idempotency-Key: back")
-	c.expect(400, "lines-exceed-reservation", returnUnits, sold, more)
+	c.expect(400, "lines-exceed-reservation", returnUnits, sold, more, "Idempotency-Key: more")
 	const cancelKey, ofKey = "POST /v1/reservations/cancel", `{"idempotency_key":"lost","buyer_id":"ann"}`
 	c.expect(404, "reservation-not-found", cancelKey, "", ofKey)
 	c.expect(201, "", "POST /v1/reservations", "", `{"sku":"plain","quantity":1,"buyer_id":"ann"}`, "Idempotency-Key: lost")
@@ -459,13 +466,15 @@ func (c *openAPIChecker) checkWarehouseEvents() {
 	c.expect(201, "", putSKU, "oversold", `{"on_hand":-3}`)
 	c.expect(201, "", putSKU, "postage", `{"tracked":false}`)
 	c.expect(409, "sku-tracking-fixed", putSKU, "postage", `{"tracked":true}`)
-	c.expect(409, "sku-untracked", adjust, "postage", `{"delta":1,"reason":"found"}`)
+	c.expect(409, "sku-untracked", adjust, "postage", `{"delta":1,"reason":"found"}`, "Idempotency-Key: found")
 
 	now := fmt.Sprintf(`{"happened_at":%q}`, api.TimeOf(time.Now()))
 	order := c.reserve(`{"lines":[{"sku":"voided","quantity":2},{"sku":"postage","quantity":1}]}`)
 	c.expect(409, "reservation-not-confirmed", cancelShipment, order, now, "Idempotency-Key: void")
 	c.expect(200, "", "POST /v1/reservations/{id}/confirm", order, "")
+	c.expect(400, "lines-exceed-reservation", cancelShipment, order, now, "Idempotency-Key: void")
 	c.expect(200, "", ship, order, "")
+	c.expect(400, "from-required", returnUnits, order, "")
 	c.expect(200, "", cancelShipment, order, now, "Idempotency-Key: void")
 	oneLine := `{"lines":[{"sku":"voided","quantity":1}],` + now[1:]
 	c.expect(422, "idempotency-key-reused", cancelShipment, order, oneLine, "Idempotency-Key: void")
@@ -475,8 +484,8 @@ func (c *openAPIChecker) checkWarehouseEvents() {
 	c.expect(200, "", ship, order, "")
 	c.expect(409, "sku-untracked", returnUnits, order, fmt.Sprintf(returnInto, "postage", now[1:]), "Idempotency-Key: refund")
 	c.expect(200, "", returnUnits, order, fmt.Sprintf(returnInto, "oversold", now[1:]), "Idempotency-Key: refund")
-	c.expect(409, "below-reserved", adjust, "voided", `{"delta":-11,"reason":"lost"}`)
-	c.expect(200, "", adjust, "voided", `{"delta":-11,"reason":"lost","allow_negative":true}`)
+	c.expect(409, "below-reserved", adjust, "voided", `{"delta":-11,"reason":"lost"}`, "Idempotency-Key: lost")
+	c.expect(200, "", adjust, "voided", `{"delta":-11,"reason":"lost","allow_negative":true}`, "Idempotency-Key: lost-anyway")
 }
 
 // checkChangesAndExchanges changes and exchanges reservations, and provokes each of their rejections.
@@ -567,7 +576,7 @@ func (c *openAPIChecker) expectItemStatuses(resp apitest.Response, want ...int) 
 // checkLateConfirm waits for the expiry of a reservation whose SKU rejects late
 // confirmations.
 func (c *openAPIChecker) checkLateConfirm() {
-	id := c.reserve(`{"sku":"a","quantity":1,"ttl_seconds":1}`)
+	id := c.reserve(`{"sku":"a","quantity":1,"buyer_id":"cy","ttl_seconds":1}`)
 	c.waitForExpiry(id)
 	c.expect(410, "reservation-expired", "POST /v1/reservations/{id}/confirm", id, "")
 	c.expect(410, "reservation-expired", "POST /v1/reservations/{id}/extend", id, `{"ttl_seconds":9}`)
@@ -585,25 +594,28 @@ func (c *openAPIChecker) checkStockMovements() {
 	c.expect(200, "", adjust, "a", `{"delta":-1,"reason":"broken"}`, "Idempotency-Key: a1")
 	c.expect(422, "idempotency-key-reused", adjust, "a", `{"delta":-2,"reason":"broken"}`, "Idempotency-Key: a1")
 	const move = "POST /v1/skus/{sku}/move"
-	c.expect(200, "", move, "a", `{"to_sku":"plain","quantity":1,"back_at":"2100-01-01T00:00:00Z"}`, "Idempotency-Key: m1")
-	c.expect(422, "idempotency-key-reused", move, "a", `{"to_sku":"plain","quantity":1}`, "Idempotency-Key: m1")
-	c.expect(409, "below-reserved", move, "a", `{"to_sku":"plain","quantity":1000}`)
-	c.expect(404, "sku-not-found", move, "a", `{"to_sku":"missing","quantity":1}`)
-	c.expect(400, "invalid-request", move, "a", `{"to_sku":"a","quantity":1}`)
+	c.expect(400, "invalid-request", move, "a", `{"to_sku":"plain","quantity":1}`) // no key
+	c.expect(400, "invalid-request", move, "a", `{"to_sku":"plain","quantity":1,"back_at":"2100-01-01T00:00:00Z"}`, "Idempotency-Key: m0")
+	c.expect(200, "", move, "a", `{"to_sku":"plain","quantity":1}`, "Idempotency-Key: m1")
+	c.expect(422, "idempotency-key-reused", move, "a", `{"to_sku":"plain","quantity":2}`, "Idempotency-Key: m1")
+	c.expect(409, "below-reserved", move, "a", `{"to_sku":"plain","quantity":1000}`, "Idempotency-Key: m2")
+	c.expect(404, "sku-not-found", move, "a", `{"to_sku":"missing","quantity":1}`, "Idempotency-Key: m3")
+	c.expect(400, "invalid-request", move, "a", `{"to_sku":"a","quantity":1}`, "Idempotency-Key: m4")
 	c.fillToMaxStock("huge")
 	c.expect(409, "quantity-limit-exceeded", restock, "huge", `{"quantity":1}`, "Idempotency-Key: r3")
-	c.expect(409, "below-reserved", adjust, "a", `{"delta":-1000,"reason":"lost"}`)
-	c.expect(404, "sku-not-found", adjust, "missing", `{"delta":1,"reason":"found"}`)
-	c.expect(400, "invalid-request", adjust, "a", `{"delta":0,"reason":"none"}`)
+	c.expect(409, "below-reserved", adjust, "a", `{"delta":-1000,"reason":"lost"}`, "Idempotency-Key: a2")
+	c.expect(404, "sku-not-found", adjust, "missing", `{"delta":1,"reason":"found"}`, "Idempotency-Key: a3")
+	c.expect(400, "invalid-request", adjust, "a", `{"delta":0,"reason":"none"}`, "Idempotency-Key: a4")
 	const buyer, reset = "GET /v1/skus/{sku}/buyers/{buyer}", "DELETE /v1/skus/{sku}/buyers/{buyer}"
 	c.expect(200, "", buyer, "a", "")
 	c.expect(204, "", reset, "a", "")
+	c.expect(204, "", reset, "a", "", "Idempotency-Key: reset")
 	c.expect(404, "sku-not-found", buyer, "missing", "")
 	c.expect(404, "sku-not-found", reset, "missing", "")
 	for _, nextDrop := range []string{"DELETE /v1/skus/{sku}/buyers", "DELETE /v1/skus/{sku}/waitlist"} {
 		c.expect(200, "", nextDrop, "a", "", "Idempotency-Key: drop-2")
-		c.expect(400, "invalid-request", nextDrop, "a", "", "X-Timeout-Ms: x")
-		c.expect(404, "sku-not-found", nextDrop, "missing", "")
+		c.expect(400, "invalid-request", nextDrop, "a", "") // no key
+		c.expect(404, "sku-not-found", nextDrop, "missing", "", "Idempotency-Key: drop-2")
 	}
 	c.expect(200, "", audit, "a", "")
 	c.expect(200, "", audit, "plain", "")

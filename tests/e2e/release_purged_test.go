@@ -52,14 +52,14 @@ func TestDataFromFirstRelease(t *testing.T) {
 				run := manifest.Runs[0]
 				run.driver = open(t, dir).serve(t, nil)
 				run.retry()
-				run.expectReturnStatus("purged", "", http.StatusNotFound)
+				run.expectReturnStatus("purged", "", http.StatusBadRequest)
 				run.expectReturnStatus("purged", "@one", http.StatusOK)
 				run.expectReturnStatus("purged", "@one", http.StatusOK)
 				run.expectReturnStatus("purged", "@more", http.StatusBadRequest)
 
 				run.waitForPurge()
 				run.retry()
-				run.expectReturnStatus("retained", "", http.StatusOK)
+				run.expectReturnStatus("retained", "@first", http.StatusOK)
 				run.expectReturnStatus("retained", "@again", http.StatusBadRequest)
 				run.expect("@purged", stockTotals{OnHand: 10, Reserved: 1})
 				run.expect("@retained", stockTotals{OnHand: 10})

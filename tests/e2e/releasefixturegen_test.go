@@ -62,6 +62,11 @@ func TestWriteReleaseFixtures(t *testing.T) {
 		if r.format == format.Version5 {
 			write("-bulk", writeBulkFixture)
 		}
+		if r.commit == lastReleaseWithAllocations {
+			for _, shards := range allocationFixtureShards {
+				write(allocationFixtureSuffix(shards), func(t *testing.T, r *release) { writeAllocationFixture(t, r, shards) })
+			}
+		}
 	}
 }
 

@@ -206,7 +206,8 @@ func (r *scenarioRun) request(line, key, body string) recordedCall {
 	expand := strings.NewReplacer(pairs...).Replace
 	method, path, _ := strings.Cut(expand(line), " ")
 	isSearch := strings.HasPrefix(path, "/v1/reservations?")
-	dataPort := strings.HasPrefix(path, "/v1/reservations") && !isSearch || path == "/v1/waitlist" || path == "/v1/tokens"
+	dataPort := strings.HasPrefix(path, "/v1/reservations") && !isSearch || path == "/v1/waitlist" || path == "/v1/tokens" ||
+		strings.HasSuffix(path, "/admission")
 	return r.driver.send(recordedCall{
 		Admin: !dataPort, Method: method, Path: path, Key: expand(key), Body: json.RawMessage(expand(body)),
 	})

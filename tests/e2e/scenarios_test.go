@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"time"
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
@@ -19,7 +20,7 @@ type scenario struct {
 }
 
 // scenarios are run by the upgrade tests. The release fixtures contain unfinished runs, so regenerate the fixtures
-// after you change the steps of a scenario. A finished run must leave no open reservation, which would keep the
+// after you change the effect of a step. A finished run must leave no open reservation, which would keep the
 // records of other runs from being purged.
 var scenarios = []scenario{
 	{"cart", format.OldestReleased, []func(*scenarioRun){
@@ -83,7 +84,7 @@ var scenarios = []scenario{
 		},
 		func(r *scenarioRun) {
 			r.post("/v1/reservations/$id/return", `{"lines":[{"sku":"@tee","quantity":1}],"from":"shipped"}`)
-			r.mustSucceed("POST /v1/skus/@tee/ship", "", `{"sold_before":"2100-01-01T00:00:00Z"}`)
+			r.mustSucceed("POST /v1/skus/@tee/ship", "", allSalesSoFar())
 			r.expect("@tee", stockTotals{OnHand: 6})
 		},
 	}},
@@ -138,7 +139,7 @@ var scenarios = []scenario{
 			r.expect("@cup", stockTotals{OnHand: 10, Reserved: 1, Committed: 2})
 		},
 		func(r *scenarioRun) {
-			r.post("/v1/skus/@cup/move", `{"to_sku":"@outlet","quantity":4,"back_at":"2100-01-01T00:00:00Z"}`)
+			r.post("/v1/skus/@cup/move", `{"to_sku":"@outlet","quantity":4}`)
 			r.confirm()
 			r.expect("@cup", stockTotals{OnHand: 6, Committed: 3})
 			r.expect("@outlet", stockTotals{OnHand: 4})
@@ -173,7 +174,7 @@ var scenarios = []scenario{
 		func(r *scenarioRun) {
 			r.Values["later"] = r.timeAfter("@mug", r.Values["counted"])
 			r.post("/v1/reservations/$id/ship", `{"lines":[{"sku":"@mug","quantity":3}],"happened_at":"$later"}`)
-			r.post("/v1/reservations/$id/return", `{"lines":[{"sku":"@mug","quantity":1}],"happened_at":"$later"}`)
+			r.post("/v1/reservations/$id/return", `{"lines":[{"sku":"@mug","quantity":1}],"from":"shipped","happened_at":"$later"}`)
 			r.expect("@mug", stockTotals{OnHand: 13})
 		},
 	}},
@@ -327,7 +328,7 @@ var scenarios = []scenario{
 			r.mustSucceed("DELETE /v1/skus/@lens/waitlist", "@clear", "")
 			r.expectField("/v1/reservations/$entry", "status", "canceled")
 			r.timeAfter("@lens", r.Values["sold"]) // The shipment covers only earlier sales.
-			r.post("/v1/skus/@lens/ship", `{"sold_before":"2100-01-01T00:00:00Z"}`)
+			r.post("/v1/skus/@lens/ship", allSalesSoFar())
 			r.expect("@lens", stockTotals{})
 		},
 		func(r *scenarioRun) {
@@ -451,6 +452,11 @@ var scenarios = []scenario{
 
 // twoCoats is the content of an order in the scenario "re-entered orders".
 const twoCoats = `"lines":[{"sku":"@coat","quantity":2}]`
+
+// allSalesSoFar returns the body of a shipment by time. Its cutoff is in the near future, which means now.
+func allSalesSoFar() string {
+	return fmt.Sprintf(`{"sold_before":%q}`, api.TimeOf(time.Now().Add(time.Minute)))
+}
 
 // expectUnshipped checks how many units are left to ship in a response that contains an order with one line.
 func (r *scenarioRun) expectUnshipped(c recordedCall, want int64) {

@@ -321,6 +321,8 @@ func (s *modelShop) confirm(o *modelOrder, lines []api.Line, match int64, body m
 		}
 		if o.status == api.StatusExpired {
 			broken := s.brokenRules(o, o.buyer, linesOrAll(lines, o.linesBy(func(l *orderLine) int64 { return l.units })))
+			// A guest's reservation can precede the limit, and still confirms.
+			broken = slices.DeleteFunc(broken, func(code string) bool { return code == "buyer-required" })
 			switch {
 			case len(broken) == 0:
 			case broken[0] == "sku-paused" && !slices.Contains(broken, "buyer-limit-exceeded"):

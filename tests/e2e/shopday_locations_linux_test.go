@@ -74,6 +74,10 @@ func (b *shopModel) bestAllocation(l api.Line) (lines []api.Line) {
 // choice of locations may be based on stock levels that are 50 ms old.
 func (s *modelShop) checkAnyOfResponse(o *modelOrder, got shopResponse) {
 	asked := o.cart[0]
+	hasLimit := func(sku string) bool { return s.skuNamed(sku).maxPerBuyer > 0 }
+	if got.code == "buyer-required" && o.originalBuyer == "" && slices.ContainsFunc(*asked.AnyOf, hasLimit) {
+		return
+	}
 	lines, code := s.bestAllocation(asked), "insufficient-stock"
 	if s.activeShards > 1 && (got.code == "" || got.code == code) {
 		lines = got.Lines

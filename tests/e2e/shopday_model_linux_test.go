@@ -81,6 +81,7 @@ type orderLine struct {
 	withBuyer int64 // the part of units that has been shipped
 	shipped   int64 // cumulative, without canceled shipments
 	returned  int64 // cumulative
+	sentBack  int64 // the part of returned that had shipped
 	soldDay   int   // the day of the sale, of the last exchange that added units, or of the last canceled shipment
 	// shippedByTime is true if a shipment with sold_before covered the line. Later shipments of the line have no
 	// effect.
@@ -127,6 +128,16 @@ func (o *modelOrder) linesBy(quantity func(*orderLine) int64) (lines []api.Line)
 // unitsWithBuyer returns the units that have been shipped and not returned.
 func (o *modelOrder) unitsWithBuyer() []api.Line {
 	return o.linesBy(func(l *orderLine) int64 { return l.withBuyer })
+}
+
+// hasShipment reports whether any unit has shipped, even if the buyer has sent it back.
+func (o *modelOrder) hasShipment() bool {
+	return len(o.linesBy(func(l *orderLine) int64 { return l.withBuyer + l.sentBack })) > 0
+}
+
+// awaitsFirstShipment reports whether the order has sold units, none of which has shipped.
+func (o *modelOrder) awaitsFirstShipment() bool {
+	return o.isConfirmed() && o.totalUnits() > 0 && !o.hasShipment()
 }
 
 // shopModel is the expected state of one shop.
@@ -185,6 +196,7 @@ func (b *shopModel) brokenRules(o *modelOrder, buyer string, lines []api.Line) (
 		code   string
 		broken func(g *modelSKU, more int64) bool
 	}{
+		{"buyer-required", func(g *modelSKU, more int64) bool { return g.maxPerBuyer > 0 && buyer == "" && more > 0 }},
 		{"sku-paused", func(g *modelSKU, more int64) bool { return g.paused && more > 0 }},
 		{"buyer-limit-exceeded", func(g *modelSKU, more int64) bool {
 			var has int64
@@ -240,6 +252,9 @@ func (b *shopModel) applyShipment(o *modelOrder, lines []api.Line, at time.Time)
 	if code := checkOrderHasUnits(o, shippable, lines); code != "" {
 		return code
 	}
+	if len(lines) == 0 && o.totalUnits() == 0 && !o.hasShipment() {
+		return "reservation-canceled"
+	}
 	for _, l := range linesOrAll(lines, unshipped) {
 		line := o.lines[l.SKU]
 		if line.shippedByTime {
@@ -285,6 +300,9 @@ func (b *shopModel) applyCanceledShipment(o *modelOrder, lines []api.Line, at ti
 	if code := checkOrderHasUnits(o, shipped, lines); code != "" {
 		return code
 	}
+	if len(lines) == 0 && o.awaitsFirstShipment() {
+		return "lines-exceed-reservation"
+	}
 	for _, l := range linesOrAll(lines, shipped) {
 		line := o.lines[l.SKU]
 		line.withBuyer -= l.Quantity
@@ -308,12 +326,20 @@ func (b *shopModel) applyReturn(o *modelOrder, lines []api.Line, shipped, writeO
 	if code := checkOrderHasUnits(o, has, lines); code != "" {
 		return code
 	}
+	if shipped && len(lines) == 0 && o.awaitsFirstShipment() {
+		return "lines-exceed-reservation"
+	}
+	isTracked := func(l api.Line) bool { return !b.skuNamed(l.SKU).untracked }
+	if !shipped && slices.ContainsFunc(o.unitsWithBuyer(), isTracked) { // Untracked lines are returned only by name.
+		has = slices.DeleteFunc(has, func(l api.Line) bool { return !isTracked(l) })
+	}
 	for _, l := range linesOrAll(lines, has) {
 		line := o.lines[l.SKU]
 		line.units, line.returned = line.units-l.Quantity, line.returned+l.Quantity
 		switch {
 		case shipped:
 			line.withBuyer -= l.Quantity
+			line.sentBack += l.Quantity
 			if !writeOff {
 				b.skuNamed(cmp.Or(l.RestockSKU, l.SKU)).addMovement(at, l.Quantity)
 			}

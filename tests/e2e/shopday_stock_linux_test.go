@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -110,13 +109,20 @@ func (s *modelShop) returnUnits() {
 		body["disposition"] = "write_off"
 	}
 	at := s.randomOrderEventTime(o, body)
-	var apply func() string
 	if len(lines) > 0 && s.rand.IntN(4) > 0 {
-		body["lines"], body["from"] = lines, map[bool]string{true: "shipped", false: "unshipped"}[shipped]
-		apply = func() string { return s.applyReturn(o, lines, shipped, writeOff, at()) }
+		body["lines"] = lines
 	} else {
+		lines = nil
+	}
+	body["from"] = map[bool]string{true: "shipped", false: "unshipped"}[shipped]
+	apply := func() string { return s.applyReturn(o, lines, shipped, writeOff, at()) }
+	if lines == nil && s.rand.IntN(2) == 0 {
+		delete(body, "from")
 		apply = func() string {
-			return cmp.Or(s.applyReturn(o, nil, true, writeOff, at()), s.applyReturn(o, nil, false, writeOff, at()))
+			if len(o.unitsWithBuyer()) > 0 {
+				return "from-required"
+			}
+			return s.applyReturn(o, nil, false, writeOff, at())
 		}
 	}
 	s.enqueue(&shopOperation{buildRequest: o.requestBuilder("return", s.newKey("refund"), 0, body), order: o, apply: apply})

@@ -64,8 +64,10 @@ func (u *upgradeRun) upgradeTwice(groups ...[]*proctest.Process) {
 	u.restart(slices.Concat(groups...), "")
 	waitForFormat(t, u.nodes[0], u.from.format)
 
+	guestID := u.shop.reserveAsGuest(u.routers[0])
 	u.whileSalesStopped(func() { finishUpgrade(t, u.shop.processes...) })
 	u.format = format.Newest
+	u.shop.expectRulesOfFormat12(guestID)
 	u.waitForInactiveShards()
 	u.restart(u.replicaHosts(2), "") // Each node replays a log that has entries of both versions.
 	u.scenarios.finish()
@@ -197,6 +199,7 @@ func leadEvenShards(t *testing.T, node *proctest.Process) {
 // check runs every step of every scenario, and checks that:
 //   - all processes replay their earlier responses
 //   - all processes reject requests for more units than there are
+//   - no request fails for lack of the next format
 //   - all processes report the same events
 //   - sales can be stopped and resumed
 //   - the replicas of each shard have the same hash
@@ -205,6 +208,9 @@ func (u *upgradeRun) check() {
 	u.t.Helper()
 	u.shop.orderAndReplay()
 	u.shop.expectOutOfStock()
+	if u.format < format.RequiredBuyers {
+		u.shop.expectRulesOfFormat11()
+	}
 	cursor := eventCursor(u.t, u.routers[0])
 	u.scenarios.advance(u.format)
 	expectSameEvents(u.t, u.shop.processes, cursor)
@@ -315,6 +321,7 @@ type keyedRequest struct {
 
 const (
 	limitedSKU   = "upgrade-tee" // has a per-buyer limit of one
+	guestSKU     = "upgrade-cap" // has the same limit, and is ordered by guests
 	unlimitedSKU = "upgrade-mug"
 	scarceSKU    = "upgrade-pin" // has one unit
 
@@ -324,6 +331,7 @@ const (
 func (s *replayShop) createSKUs() {
 	s.t.Helper()
 	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+limitedSKU, "", map[string]any{"on_hand": 1000, "max_per_buyer": 1})
+	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+guestSKU, "", map[string]any{"on_hand": 1000, "max_per_buyer": 1})
 	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+unlimitedSKU, "", map[string]any{"on_hand": 1000})
 	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+probeSKU, "", map[string]any{"on_hand": 1_000_000})
 	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+scarceSKU, "", map[string]any{"on_hand": 1})
