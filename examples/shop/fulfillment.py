@@ -57,8 +57,7 @@ class FulfillmentCheckouts(Checkouts):
                     return {"state": "shipped", "reason": "shipped-before-refund", "request_key": new_key()}
                 return {"state": "repaying"}
             case "refunding":
-                order = self.stockade.return_(row["reservation_id"], from_="shipped", key=row["id"] + "-refund")
-                if has_units(order):  # Staff have canceled a shipment.
+                if not self.return_shipped_units(row):  # Staff have canceled a shipment.
                     self.stockade.return_(row["reservation_id"], from_="unshipped", key=row["id"] + "-refund-rest")
                 return {"state": "repaying"}
             case "repaying":
@@ -66,6 +65,16 @@ class FulfillmentCheckouts(Checkouts):
                 return {"state": "refunded"}
             case _:
                 return super().take_step(row)
+
+    def return_shipped_units(self, row: Row) -> bool:
+        """Returns the shipped units, and reports whether they were all units of the order."""
+        try:
+            order = self.stockade.return_(row["reservation_id"], from_="shipped", key=row["id"] + "-refund")
+        except StockadeError as error:
+            if error.code == "lines-exceed-reservation":  # The order has no shipment.
+                return False
+            raise
+        return not has_units(order)
 
     def pack(self, row: Row) -> Changes:
         """Saves the parcel under a new key, so that every retry of the shipment has the same lines."""

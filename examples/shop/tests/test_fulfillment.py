@@ -3,6 +3,7 @@
 import json
 import unittest
 from collections.abc import Callable
+from datetime import datetime, timezone
 from sqlite3 import Row
 
 from stockade import Line, Stockade
@@ -88,7 +89,8 @@ class FulfillmentTest(unittest.TestCase):
         self.expect_parcel(self.units(1), "order-changed")
 
     def test_shipped_order_gets_no_second_parcel(self) -> None:
-        self.cluster.admin.ship_sku(self.sale.sku, sold_before="2100-01-01T00:00:00Z")
+        after_the_sale = datetime.fromtimestamp(self.sale.now + 300, timezone.utc)
+        self.cluster.admin.ship_sku(self.sale.sku, sold_before=after_the_sale.isoformat())
         self.sale.shop().ship(self.checkout_id)
         self.expect_parcel([], "already-shipped")
 
@@ -136,6 +138,13 @@ class FulfillmentTest(unittest.TestCase):
         self.sale.shop().ship(self.checkout_id)
         now = self.cluster.admin.get_sku(self.sale.sku)["as_of"]
         self.staff.cancel_shipment(self.reservation_id, lines=self.units(1), happened_at=now)
+        self.sale.shop().refund(self.checkout_id)
+        self.expect_refund()
+
+    def test_refund_after_the_whole_shipment_was_canceled(self) -> None:
+        self.sale.shop().ship(self.checkout_id)
+        now = self.cluster.admin.get_sku(self.sale.sku)["as_of"]
+        self.staff.cancel_shipment(self.reservation_id, happened_at=now)
         self.sale.shop().refund(self.checkout_id)
         self.expect_refund()
 
