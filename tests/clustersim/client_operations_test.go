@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"stockade/router/api"
 	"stockade/tests/checker"
 )
 
@@ -67,7 +68,7 @@ func (c *client) changeCart(reserveCall checker.Call, id string) (int, error) {
 }
 
 // returnUnits returns sold units, sometimes in several parts. If stock is scarce, it returns nearly all sales.
-func (c *client) returnUnits(reserveCall checker.Call, id string) error {
+func (c *client) returnUnits(reserveCall checker.Call, id string, hasShipped bool) error {
 	if n := c.rand.IntN(12); n == 0 || !c.sim.scarce && n < 6 {
 		return nil
 	}
@@ -77,9 +78,14 @@ func (c *client) returnUnits(reserveCall checker.Call, id string) error {
 		req.ID = id
 		req.OperationKey = fmt.Sprintf("%s-return-%d", reserveCall.Key, part)
 		req.Units = 1 + c.rand.IntN(left)
-		if req.Units < left || c.rand.IntN(2) == 0 { // A request without lines returns all remaining units.
-			req.body = map[string]any{"lines": []map[string]any{{"sku": reserveCall.SKU, "quantity": req.Units}}}
+		body := map[string]any{}
+		if hasShipped {
+			body["from"] = api.FromShipped
 		}
+		if req.Units < left || c.rand.IntN(2) == 0 { // A request without lines returns all remaining units.
+			body["lines"] = []map[string]any{{"sku": reserveCall.SKU, "quantity": req.Units}}
+		}
+		req.body = body
 		got, err := c.sendWithRetries(req)
 		if err == nil && got.Outcome != checker.Sold && got.Outcome != checker.FullyReturned {
 			err = fmt.Errorf("returning %d units of %s had the outcome %s %s, want success", req.Units, id, got.Outcome, got.Code)

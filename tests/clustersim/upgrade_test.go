@@ -19,7 +19,7 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// nextFormat follows the oldest format that a cluster can use. Until this release defines that format, it differs only in
+// nextFormat follows the oldest format that a cluster can use. If this release does not define that format, it differs only in
 // its number.
 const nextFormat = format.OldestServed + 1
 
