@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -62,11 +63,17 @@ type runningCommand struct {
 // The test's cleanup stops it.
 func startCLI(t *testing.T, args ...string) *runningCommand {
 	t.Helper()
+	return startProgram(t, run, args...)
+}
+
+// startProgram is like startCLI, for a program that replaces the function run.
+func startProgram(t *testing.T, program func(context.Context, []string, io.Writer, io.Writer) int, args ...string) *runningCommand {
+	t.Helper()
 	pauses.SkipRealCluster(t)
 	file := filepath.Join(t.TempDir(), "addrs.json")
 	ctx, cancel := context.WithCancel(t.Context())
 	r := &runningCommand{stdout: new(clitest.SyncBuffer), stderr: new(clitest.SyncBuffer), cancel: cancel, code: make(chan int, 1)}
-	go func() { r.code <- run(ctx, append(args, "--addr-file", file), r.stdout, r.stderr) }()
+	go func() { r.code <- program(ctx, append(args, "--addr-file", file), r.stdout, r.stderr) }()
 	t.Cleanup(func() { r.stop(t, exitOK) })
 	await.Eventually(t, strings.Join(args, " ")+" is ready", func() error {
 		select {

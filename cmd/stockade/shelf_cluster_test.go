@@ -23,6 +23,8 @@ type shelfCluster struct {
 	*runningCommand
 	t      *testing.T
 	levels map[string]shelfLevels // The last result of readLevels for each SKU.
+
+	hasFormat11 bool
 }
 
 // twinOf returns the SKU that gets the documents of another SKU through the single routes.
@@ -55,13 +57,17 @@ func (c *shelfCluster) sell(buyer, sku string, units int64) string {
 	return order.ID
 }
 
+func (c *shelfCluster) readSKU(sku string) (got api.SKU) {
+	apitest.MustCall(c.t, http.StatusOK, http.MethodGet, c.addrs.Ops, "/v1/skus/"+sku+"?consistency=strong", "", nil).Decode(c.t, &got)
+	return got
+}
+
 // readLevels waits until the shards have settled, and then reads the given SKUs and their twins into c.levels.
 func (c *shelfCluster) readLevels(skus ...string) {
 	c.waitUntilSettled(skus[0])
 	for _, original := range skus {
 		for _, sku := range []string{original, twinOf(original)} {
-			var got api.SKU
-			apitest.MustCall(c.t, http.StatusOK, http.MethodGet, c.addrs.Ops, "/v1/skus/"+sku+"?consistency=strong", "", nil).Decode(c.t, &got)
+			got := c.readSKU(sku)
 			c.levels[sku] = shelfLevels{
 				"on_hand":   got.OnHand,
 				"booked":    got.Booked,

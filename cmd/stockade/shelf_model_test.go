@@ -260,8 +260,12 @@ func (s *shelfShop) fetchMissingUnits(product *shelfProduct) {
 func (s *shelfShop) sendOff(order *shelfOrder) {
 	order.product.units -= order.units
 	order.product.needsCount = order.product.needsCount || order.shipment == nil
-	s.unshipped = slices.DeleteFunc(s.unshipped, func(o *shelfOrder) bool { return o == order })
+	s.forgetUnshipped(order)
 	s.shipped = append(s.shipped, order)
+}
+
+func (s *shelfShop) forgetUnshipped(order *shelfOrder) {
+	s.unshipped = slices.DeleteFunc(s.unshipped, func(o *shelfOrder) bool { return o == order })
 }
 
 // takeReturn puts one unit of a shipped order back on its shelf. A shop that reports nothing writes a delivery note.

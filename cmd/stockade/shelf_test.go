@@ -7,6 +7,8 @@ package main
 //	shelf_office_test.go   decides when and how each document is entered
 //	shelf_tools_test.go    sends a document through the single routes, a bulk change, an import or the command line
 //	shelf_checks_test.go   has the rules
+//	shelf_errors_test.go   sends requests that must fail, and retries that must change nothing
+//	shelf_upgrade_test.go  starts a cluster of format 11 with stored allocations, and finalizes its upgrade
 //	shelf_cluster_test.go  starts the cluster, sells, and reads the stock
 //	shelf_restore_test.go  destroys the cluster, restores it, and re-enters the missing changes
 //	shelf_export_test.go   runs an exporter for that re-entry, and damages its files
@@ -56,7 +58,8 @@ type shelfSimulation struct {
 	tally map[string]int // How often each situation has occurred.
 }
 
-// TestShelf runs three shops for some weeks. SHELF_DAYS sets the number of days.
+// TestShelf runs three shops for some weeks. SHELF_DAYS sets the number of days. The cluster has format 11 for the first
+// third of that time.
 func TestShelf(t *testing.T) {
 	suite.Require(t, suite.Full) // It is too slow for the race detector.
 	days, err := strconv.Atoi(cmp.Or(os.Getenv(shelfDaysEnv), defaultShelfDays))
@@ -67,9 +70,24 @@ func TestShelf(t *testing.T) {
 		t.Run(fmt.Sprintf("active shards %d", activeShards), func(t *testing.T) {
 			t.Parallel()
 			rnd := rand.New(rand.NewPCG(testseed.Seed(t, shelfDaysEnv), uint64(activeShards)))
-			s := newShelfSimulation(t, rnd, startShelfCluster(t, activeShards), reportsEachOrder, reportsPickups, reportsNothing)
-			for shift := 1; shift <= days*shiftsPerDay; shift++ {
-				s.runShift(shift%shiftsPerWeek == 0 || shift == days*shiftsPerDay)
+			cluster, node := startShelfClusterOfFormat11(t, activeShards)
+			s := newShelfSimulation(t, rnd, cluster, reportsEachOrder, reportsPickups, reportsNothing)
+			shifts := days * shiftsPerDay
+			lastShiftOfFormat11 := max(1, shifts/3)
+			allocations := []*shelfAllocation{
+				s.storeAllocation(node, lastShiftOfFormat11),
+				s.storeAllocation(node, lastShiftOfFormat11+1),
+				s.storeAllocation(node, 1+rnd.IntN(shifts)),
+			}
+			for shift := 1; shift <= shifts; shift++ {
+				s.runShift(shift%shiftsPerWeek == 0 || shift == shifts)
+				s.makeError(s.shops[0])
+				for _, allocation := range allocations {
+					s.checkAllocation(allocation)
+				}
+				if shift == lastShiftOfFormat11 {
+					s.finalizeUpgrade()
+				}
 			}
 			for _, shop := range s.shops {
 				if s.tally[shelfComparisons(shop)] == 0 {

@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -112,10 +113,11 @@ func (s *shelfSimulation) enter(e *paperEntry) toolResult {
 
 // toolRequest is an operation both as a request and as a command line.
 type toolRequest struct {
-	path string
-	key  string
-	body map[string]any
-	args []string
+	method string // The default is POST.
+	path   string
+	key    string
+	body   map[string]any
+	args   []string
 }
 
 // set adds a field to the request, and the flag of the same name to the command line.
@@ -154,9 +156,10 @@ func (s *shelfSimulation) send(r toolRequest, usesCLI bool, result any) (code st
 	if strings.HasPrefix(r.path, "/v1/reservations/") {
 		addr = s.cluster.addrs.HTTP
 	}
-	response, err := apitest.CallWith(apitest.PatientClient, http.MethodPost, addr, r.path, r.key, r.body)
+	method := cmp.Or(r.method, http.MethodPost)
+	response, err := apitest.CallWith(apitest.PatientClient, method, addr, r.path, r.key, r.body)
 	if err != nil {
-		s.t.Fatalf("POST %s: %v", r.path, err)
+		s.t.Fatalf("%s %s: %v", method, r.path, err)
 	}
 	if response.Status != http.StatusOK {
 		return s.rejectionCode(r.path, response.Body)

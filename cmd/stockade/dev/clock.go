@@ -10,8 +10,8 @@ import (
 	"stockade/shard"
 )
 
-// clock implements server.DevClock. It keeps running after an advance, with a fixed lead over the machine's wall clock.
-type clock struct {
+// Clock implements server.DevClock. It keeps running after an advance, with a fixed lead over the machine's wall clock.
+type Clock struct {
 	*raftfsm.SystemClock
 	lead atomic.Int64 // In nanoseconds. It is written only under mu, and never decreases.
 
@@ -20,15 +20,16 @@ type clock struct {
 	runningNodes map[int]*shard.Node
 }
 
-func newClock() *clock {
-	return &clock{SystemClock: raftfsm.NewSystemClock(), runningNodes: make(map[int]*shard.Node)}
+// NewClock returns a clock without a lead, and without nodes.
+func NewClock() *Clock {
+	return &Clock{SystemClock: raftfsm.NewSystemClock(), runningNodes: make(map[int]*shard.Node)}
 }
 
 // Wall implements raftfsm.Clock.
-func (c *clock) Wall() time.Time { return c.SystemClock.Wall().Add(time.Duration(c.lead.Load())) }
+func (c *Clock) Wall() time.Time { return c.SystemClock.Wall().Add(time.Duration(c.lead.Load())) }
 
 // AdvanceTo implements router.DevClock.
-func (c *clock) AdvanceTo(to time.Time) {
+func (c *Clock) AdvanceTo(to time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	lead := to.Sub(c.SystemClock.Wall())
@@ -36,10 +37,10 @@ func (c *clock) AdvanceTo(to time.Time) {
 }
 
 // IsAhead implements router.DevClock.
-func (c *clock) IsAhead() bool { return c.lead.Load() > 0 }
+func (c *Clock) IsAhead() bool { return c.lead.Load() > 0 }
 
 // HasClusterCaughtUp implements router.DevClock.
-func (c *clock) HasClusterCaughtUp(logTime allocator.Millis) bool {
+func (c *Clock) HasClusterCaughtUp(logTime allocator.Millis) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var activeShards int
@@ -61,13 +62,14 @@ func (c *clock) HasClusterCaughtUp(logTime allocator.Millis) bool {
 	return len(c.runningNodes) > 0
 }
 
-func (c *clock) addNode(i int, node *shard.Node) {
+// AddNode makes an advance wait for the running node with the index i.
+func (c *Clock) AddNode(i int, node *shard.Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.runningNodes[i] = node
 }
 
-func (c *clock) removeNode(i int) {
+func (c *Clock) removeNode(i int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.runningNodes, i)

@@ -42,7 +42,7 @@ type cluster struct {
 	nodes          []node
 	initialPeers   []clusterconfig.Peer
 	firstNodeAdmin *admin.Client // A client for the first node's admin port.
-	clock          *clock        // The nodes use it only if dir is temporary.
+	clock          *Clock        // The nodes use it only if dir is temporary.
 	isSeeded       atomic.Bool
 }
 
@@ -72,7 +72,7 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 	if s.Bool("demo") && !s.IsSet("in-use") {
 		s = s.With("in-use", s.Text("shards")) // The demo shows transfers between shards.
 	}
-	c := &cluster{Process: server.NewProcess(s, version, log), settings: s, dir: dir, clock: newClock()}
+	c := &cluster{Process: server.NewProcess(s, version, log), settings: s, dir: dir, clock: NewClock()}
 	if removed := removeAbandonedTempDirs(); len(removed) > 0 {
 		// This is a warning because data was deleted, and because dev hides the info level by default.
 		c.Log.Warn("removed temporary directories left by killed runs", "directories", removed)
@@ -201,7 +201,7 @@ func (c *cluster) startNode(ctx context.Context, i int) error {
 	if err := service.StartNode(ctx, c.initialPeers...); err != nil {
 		return err
 	}
-	c.clock.addNode(i, service.Node())
+	c.clock.AddNode(i, service.Node())
 	return nil
 }
 

@@ -1,0 +1,194 @@
+package main
+
+// This part of the shelf test starts with a cluster of format 11, and finalizes its upgrade. Its rules are:
+//   - Until the finalization, the ledger accepts what it accepted before. Afterward, those requests can still be retried.
+//   - A stored allocation is shown until its time, and then returns its unsold units, in either format.
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"stockade/allocator"
+	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/dev"
+	"stockade/cmd/stockade/server"
+	"stockade/cmd/stockade/settings"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/memnet"
+	"stockade/router/api"
+	"stockade/shard"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/tests/harness/apitest"
+)
+
+// startShelfClusterOfFormat11 starts a node in its rollback window, with the clock of "stockade dev". That command itself has
+// the clock only for a new cluster, which gets the newest format.
+func startShelfClusterOfFormat11(t *testing.T, activeShards int) (*shelfCluster, *shard.Node) {
+	started := make(chan *shard.Node, 1)
+	program := func(ctx context.Context, args []string, _, stderr io.Writer) int {
+		cmd := cli.WithSettings(&cobra.Command{}, settings.ForNode, func(_ *cobra.Command, s settings.Values) error {
+			return runNodeOfFormat11(ctx, s, stderr, started)
+		})
+		cmd.SetArgs(args)
+		cmd.SetErr(stderr)
+		if cmd.ExecuteContext(ctx) != nil {
+			return exitError
+		}
+		return exitOK
+	}
+	args := clitest.WithFreePortFlags("--id", "a", "--data-dir", filepath.Join(t.TempDir(), "data"),
+		"--shards", "2", "--in-use", strconv.Itoa(activeShards))
+	running := startProgram(t, program, args...)
+	return &shelfCluster{runningCommand: running, t: t, levels: map[string]shelfLevels{}, hasFormat11: true}, <-started
+}
+
+func runNodeOfFormat11(ctx context.Context, s settings.Values, log io.Writer, started chan<- *shard.Node) error {
+	process := server.NewProcess(s, "test", log)
+	start := func(ctx context.Context) error {
+		service, err := process.OpenNode(ctx, s)
+		if err != nil {
+			return err
+		}
+		self := clusterconfig.Peer{ID: "a", Addr: service.Addresses.Peer}
+		if err := formClusterOfFormat11(ctx, s, self); err != nil {
+			return err
+		}
+		clock := dev.NewClock()
+		service.Dev.Clock = clock
+		if err := service.StartNode(ctx, self); err != nil {
+			return err
+		}
+		clock.AddNode(0, service.Node())
+		started <- service.Node()
+		return nil
+	}
+	return process.Run(ctx, start, func(context.Context) error { return nil })
+}
+
+// formClusterOfFormat11 stores the configuration of a cluster with one node.
+func formClusterOfFormat11(ctx context.Context, s settings.Values, self clusterconfig.Peer) error {
+	cfg := shard.DefaultConfig().Config
+	cfg.NewestFormat = 11
+	cfg.NodeID = self.ID
+	cfg.InitialPeers = []clusterconfig.Peer{self}
+	cfg.DataDir = s.Text("data-dir")
+	cfg.Shards, cfg.InUse = s.Int("shards"), s.Int("in-use")
+	manager, err := clusterconfig.Open(ctx, cfg, memnet.New().Host("a"), slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+	defer manager.Close()
+	_, err = manager.FormOrJoin(ctx)
+	return err
+}
+
+// finalizeUpgrade finalizes the upgrade between a guest's requests for a SKU with a per-buyer limit.
+func (s *shelfSimulation) finalizeUpgrade() {
+	const sku = "limited"
+	c := s.cluster
+	c.create(&shelfProduct{sku: sku, units: 10})
+	setLimit := toolRequest{method: http.MethodPatch, path: "/v1/skus/" + sku, key: "limit", body: map[string]any{"max_per_buyer": 1}}
+	resume := newSKURequest("resume", sku)
+	resume.key = "resume"
+	s.expectCode(sku, setLimit, "")
+	s.expectCode(sku, resume, "")
+
+	guestCart := map[string]any{"sku": sku, "quantity": 2}
+	var paid, open api.Reservation
+	apitest.MustCall(s.t, http.StatusCreated, http.MethodPost, c.addrs.HTTP, "/v1/reservations", "paid", guestCart).Decode(s.t, &paid)
+	apitest.MustCall(s.t, http.StatusCreated, http.MethodPost, c.addrs.HTTP, "/v1/reservations", "open", guestCart).Decode(s.t, &open)
+	apitest.MustCall(s.t, http.StatusOK, http.MethodPost, c.addrs.HTTP, "/v1/reservations/"+paid.ID+"/confirm", "", nil)
+	s.expectCode(sku, newWholeOrderRequest("ship", paid.ID, "shipment"), "")
+	returnWithoutFrom := newOrderRequest("return", paid.ID, sku, 1)
+	returnWithoutFrom.key = "first-return"
+	s.expectCode(sku, returnWithoutFrom, "")
+
+	s.mustRun("cluster", "upgrade", "--yes")
+	c.hasFormat11 = false
+
+	s.expectNoChange(sku, returnWithoutFrom, "")
+	returnWithoutFrom.key = "second-return"
+	s.expectNoChange(sku, returnWithoutFrom, "from-required")
+	rejection := apitest.MustCall(s.t, http.StatusBadRequest, http.MethodPost, c.addrs.HTTP, "/v1/reservations", "late", guestCart)
+	if code := s.rejectionCode("a guest's reservation", rejection.Body); code != "buyer-required" {
+		s.failf(sku, "a guest's reservation was rejected with %s, want buyer-required", code)
+	}
+	apitest.MustCall(s.t, http.StatusOK, http.MethodPost, c.addrs.HTTP, "/v1/reservations/"+open.ID+"/confirm", "", nil)
+	c.readLevels(sku)
+	s.checkLevels(sku, "the shelf", shelfLevels{"on_hand": 9, "committed": 2, "available": 7})
+}
+
+// These are the units of each shelfAllocation.
+const (
+	unitsBeforeAllocation = 10
+	allocatedUnits        = 4
+	soldAllocatedUnits    = 1
+)
+
+// shelfAllocation is a temporary allocation to the shelf of a partner, who has sold some of its units.
+type shelfAllocation struct {
+	source, partner string
+	backAt          time.Time
+}
+
+// storeAllocation stores an allocation that ends during the given shift from now. The API no longer creates one, so it sends
+// the ledger's command, as earlier releases did.
+func (s *shelfSimulation) storeAllocation(node *shard.Node, shift int) *shelfAllocation {
+	a := &shelfAllocation{
+		source: s.shops[0].nextName("source"), partner: s.shops[0].nextName("partner"),
+		backAt: s.now.Add(time.Duration(shift)*shiftDuration - officeDuration),
+	}
+	s.cluster.create(&shelfProduct{sku: a.source, units: unitsBeforeAllocation})
+	s.cluster.create(&shelfProduct{sku: a.partner})
+	anchorOf := func(sku string) allocator.ShardID {
+		return allocator.AnchorShard(allocator.SKU(sku), node.Cluster().AnchorShards())
+	}
+	partner, err := node.Dispatcher().ReadBucket(s.t.Context(), anchorOf(a.partner), allocator.SKU(a.partner), true)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	move := &allocator.MoveStock{
+		SKU: allocator.SKU(a.source), To: partner.SKU, Policy: partner.Policy,
+		Quantity: allocatedUnits, BackAt: allocator.Millis(a.backAt.UnixMilli()),
+	}
+	node.Dispatcher().ProposeAndWait(s.t.Context(), anchorOf(a.source), move.AppendTo(nil)) // checkAllocation reports a failure.
+	s.cluster.readLevels(a.source, a.partner)
+
+	var order api.Reservation
+	cart := api.ReserveRequest{SKU: a.partner, Quantity: soldAllocatedUnits}
+	apitest.MustCall(s.t, http.StatusCreated, http.MethodPost, s.cluster.addrs.HTTP, "/v1/reservations", a.partner, cart).Decode(s.t, &order)
+	apitest.MustCall(s.t, http.StatusOK, http.MethodPost, s.cluster.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
+	s.checkAllocation(a)
+	return a
+}
+
+// checkAllocation compares the stock of both SKUs with their shelves.
+func (s *shelfSimulation) checkAllocation(a *shelfAllocation) {
+	hasEnded := s.now.After(a.backAt)
+	var atPartner int64 = allocatedUnits
+	if hasEnded {
+		atPartner = soldAllocatedUnits
+		await.Eventually(s.t, "the allocation to "+a.partner+" has ended", func() error {
+			if left := s.cluster.readSKU(a.partner).Borrowed; len(left) > 0 {
+				return fmt.Errorf("the SKU still has %+v", left)
+			}
+			return nil
+		})
+	} else if shown := s.tryToRun("sku", "get", a.partner, "--strong").Stdout; !strings.Contains(shown, "from "+a.source) {
+		s.failf(a.partner, "the command shows %q, want the allocation from %s", shown, a.source)
+	}
+	s.cluster.readLevels(a.source, a.partner)
+	s.checkLevels(a.source, "the shelf", shelfLevels{"on_hand": unitsBeforeAllocation - atPartner, "committed": 0})
+	s.checkLevels(a.partner, "the shelf", shelfLevels{"on_hand": atPartner, "committed": soldAllocatedUnits})
+}
