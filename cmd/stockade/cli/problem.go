@@ -41,6 +41,8 @@ var adviceByCode = map[string]string{
 	api.ImportWarningShortfall:       "to list all shortfalls, run: stockade sku list --filter shortfall",
 	allocator.CodeSKUOnSale.String(): "related command: stockade sku pause SKU",
 	allocator.CodeSKUExists.String(): "related commands: stockade sku set, stockade sku restock, stockade sku count",
+
+	allocator.CodeReturnSourceRequired.String(): "related flags: --from shipped, --from unshipped",
 }
 
 // formatProblem formats an API error as one line, which ends with advice if there is any.
