@@ -66,7 +66,7 @@ func TestDevClockTakesEffectAtOnce(t *testing.T) {
 		}
 		reservations = append(reservations, reservation)
 	}
-	start := api.TimeOf(time.Now().Add(24 * time.Hour))
+	start := api.TimeOf(time.Now().Add(15 * time.Minute)) // The reservations have expired by then, but are still retained.
 	mustSucceed(t, "Change")(stock.Change(t.Context(), "demo", map[string]any{"sale_starts_at": start}))
 	var cluster api.Cluster
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, addrs.Ops, "/v1/cluster", "", nil).Decode(t, &cluster)
