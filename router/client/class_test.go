@@ -75,19 +75,19 @@ func TestMethodsUseTheDeclaredClass(t *testing.T) {
 
 // sampleArguments returns arguments with which a method sends a request.
 func sampleArguments(ctx context.Context, method string, signature reflect.Type) []reflect.Value {
-	samples := []any{"sample"}
+	samples := []any{"sample", uint64(1), api.Line{SKU: "sample", Quantity: 1}}
 	if method == "Count" {
 		samples = append(samples, api.CountRequest{Booked: 1})
 	}
-	count := signature.NumIn()
-	if signature.IsVariadic() {
-		count--
-	}
 	arguments := []reflect.Value{reflect.ValueOf(ctx)}
-	for i := 1; i < count; i++ {
-		argument := reflect.Zero(signature.In(i))
+	for i := 1; i < signature.NumIn(); i++ {
+		argumentType := signature.In(i)
+		if signature.IsVariadic() && i == signature.NumIn()-1 { // Without an element, reflection passes an empty slice instead of nil.
+			argumentType = argumentType.Elem()
+		}
+		argument := reflect.Zero(argumentType)
 		for _, sample := range samples {
-			if reflect.TypeOf(sample) == signature.In(i) {
+			if reflect.TypeOf(sample) == argumentType {
 				argument = reflect.ValueOf(sample)
 			}
 		}

@@ -321,7 +321,9 @@ func TestActions(t *testing.T) {
 			func() (*api.Reservation, error) { return c.Extend(ctx, "r-1", time.Minute) },
 			func() (*api.Reservation, error) { return c.ReturnFrom(ctx, "back", "r-1", "ann", line) },
 			func() (*api.Reservation, error) { return c.ConfirmRevision(ctx, "r-1", 2) },
-			func() (*api.Reservation, error) { return c.ShipAs(ctx, "", "r-1", api.ShipRequest{HappenedAt: 1000}) },
+			func() (*api.Reservation, error) {
+				return c.ShipAs(ctx, "out", "r-1", api.ShipRequest{HappenedAt: 1000})
+			},
 			func() (*api.Reservation, error) { return c.CancelKey(ctx, "order", "ann") },
 			func() (*api.Reservation, error) { return c.Reservation(ctx, "r-1") },
 		}
@@ -344,12 +346,12 @@ func TestActions(t *testing.T) {
 		want := []string{
 			"POST /v1/reservations/r-1/confirm  ", "POST /v1/reservations/r-1/confirm  " + lines, "POST /v1/reservations/r-1/cancel  ",
 			`POST /v1/reservations/r-1/extend  {"ttl_seconds":60}`, "POST /v1/reservations/r-1/return back " + `{"lines":[{"sku":"demo","quantity":1}],"buyer_id":"ann"}`,
-			`POST /v1/reservations/r-1/confirm  "2"`, `POST /v1/reservations/r-1/ship  {"happened_at":"1970-01-01T00:00:01.000Z"}`,
+			`POST /v1/reservations/r-1/confirm  "2"`, `POST /v1/reservations/r-1/ship out {"happened_at":"1970-01-01T00:00:01.000Z"}`,
 			`POST /v1/reservations/cancel  {"idempotency_key":"order","buyer_id":"ann"}`, "GET /v1/reservations/r-1  ",
 			"POST /v1/reservations/r-1/confirm  ",
 			`POST /v1/actions/batch  {"actions":[{"op":"confirm","id":"r-1","lines":[{"sku":"demo","quantity":1}]},{"op":"cancel","id":"r-1"},` +
 				`{"op":"extend","id":"r-1","ttl_seconds":60},{"op":"return","id":"r-1","lines":[{"sku":"demo","quantity":1}],"buyer_id":"ann","idempotency_key":"back"},` +
-				`{"op":"confirm","id":"r-1","revision":2},{"op":"ship","id":"r-1","happened_at":"1970-01-01T00:00:01.000Z"}]}`,
+				`{"op":"confirm","id":"r-1","revision":2},{"op":"ship","id":"r-1","idempotency_key":"out","happened_at":"1970-01-01T00:00:01.000Z"}]}`,
 		}
 		var got []string
 		for _, q := range f.requests() {
@@ -504,8 +506,8 @@ func TestRedirectedWrite(t *testing.T) {
 	}
 }
 
-// TestRejectedPatchKeepsUnknownOutcome checks that a policy change stays unknown if its retry is rejected. The
-// request has no idempotency key, so the rejection says nothing about an earlier attempt whose response was lost.
+// TestRejectedPatchKeepsUnknownOutcome checks that a policy change stays unknown if its retry is rejected. A
+// cluster may ignore its key, so the rejection says nothing about an earlier attempt whose response was lost.
 func TestRejectedPatchKeepsUnknownOutcome(t *testing.T) {
 	f := &fakeNodes{reply: failFirst(fakeReply{err: errBrokenConnection}, problemReply(404, "sku-not-found"))}
 	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {

@@ -28,7 +28,17 @@ func decodeResponseInto[T any](document *T, result *attemptResult, body []byte) 
 		result.err = fmt.Errorf("unexpected response %.200q: %w", body, err)
 		return nil
 	}
+	if r, ok := any(document).(*api.Reservation); ok {
+		completeReservation(r)
+	}
 	return document
+}
+
+// decodeEvent decodes an event of a stream or a webhook.
+func decodeEvent(text []byte, e *api.Event) error {
+	err := json.Unmarshal(text, e)
+	completeEvent(e)
+	return err
 }
 
 // hasRequiredFields reports whether a decoded document has the fields that identify its type. Decoding alone does not

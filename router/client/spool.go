@@ -11,8 +11,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
 	"stockade/router/api"
 )
 
@@ -128,7 +126,7 @@ func (s *spool) replay(ctx context.Context, consume func(*api.Event) bool) error
 		}
 		var e api.Event
 		if err == nil {
-			err = json.Unmarshal(line, &e)
+			err = decodeEvent(line, &e)
 		}
 		if err != nil {
 			return fmt.Errorf("read the snapshot from its temporary file: %w", err)

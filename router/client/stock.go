@@ -59,7 +59,12 @@ func (s *Stock) Create(ctx context.Context, key, sku string, r api.PutSKURequest
 // Change updates the policy of a SKU. The keys of settings are JSON field names, such as "max_per_buyer". A
 // nil value resets the field to its default. Change fails with [SKUNotFound] if the SKU does not exist.
 func (s *Stock) Change(ctx context.Context, sku string, settings map[string]any) (*api.SKUVersion, error) {
-	req, err := newPost(skuPath(sku), "", settings)
+	return s.ChangeWithKey(ctx, "", sku, settings)
+}
+
+// ChangeWithKey is like [Stock.Change], but takes the idempotency key.
+func (s *Stock) ChangeWithKey(ctx context.Context, key, sku string, settings map[string]any) (*api.SKUVersion, error) {
+	req, err := newPost(skuPath(sku), cmp.Or(key, NewKey()), settings)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +104,7 @@ func (s *Stock) CountByBooked(ctx context.Context, key, sku string, r api.CountR
 	return s.postSKUOperation(ctx, "count", key, sku, &r)
 }
 
-// Move moves units from a SKU to r.ToSKU. If r.BackAt is set, unsold units return at that time.
+// Move moves units from a SKU to r.ToSKU, whose stock is counted separately.
 func (s *Stock) Move(ctx context.Context, key, sku string, r api.MoveRequest) (*api.SKUVersion, error) {
 	return s.postSKUOperation(ctx, "move", key, sku, &r)
 }
@@ -109,9 +114,25 @@ func (s *Stock) Pause(ctx context.Context, key, sku string) (*api.SKUVersion, er
 	return s.postSKUOperation(ctx, "pause", key, sku, nil)
 }
 
+const opResume = "resume"
+
 // Resume resumes the sale of a paused SKU.
 func (s *Stock) Resume(ctx context.Context, key, sku string) (*api.SKUVersion, error) {
-	return s.postSKUOperation(ctx, "resume", key, sku, nil)
+	return s.postSKUOperation(ctx, opResume, key, sku, nil)
+}
+
+// ResumeVersion is like [Stock.Resume], but fails with [PreconditionFailed] unless the SKU has the given version. It
+// returns an error without sending a request if version is 0, which no SKU has.
+func (s *Stock) ResumeVersion(ctx context.Context, key, sku string, version uint64) (*api.SKUVersion, error) {
+	if version == 0 {
+		return nil, errors.New("resume: no SKU has version 0: pass the Version of the SKU, or call Resume to skip the check")
+	}
+	req, err := newPost(skuPath(sku)+"/"+opResume, cmp.Or(key, NewKey()), nil)
+	if err != nil {
+		return nil, err
+	}
+	req.ifMatch = int64(version)
+	return writeUnbatched[api.SKUVersion](ctx, s.c, opResume, req)
 }
 
 // ResetBuyers resets the limit usage of all buyers of a SKU and of its limit group, for example before the next sale.

@@ -13,8 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-json-experiment/json"
-
 	"stockade/router/api"
 )
 
@@ -56,7 +54,8 @@ func WebhookEvent(secret string, header http.Header, body []byte) (e api.Event, 
 	case time.Since(time.Unix(seconds, 0)).Abs() > maxWebhookClockSkew:
 		return e, webhookError("invalid webhook timestamp: it differs from the local clock by more than five minutes")
 	}
-	return e, json.Unmarshal(body, &e)
+	err = decodeEvent(body, &e)
+	return e, err
 }
 
 // webhookError describes why a webhook failed verification. It matches ErrWebhook.

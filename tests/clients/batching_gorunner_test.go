@@ -118,11 +118,14 @@ func invokeGoClient(ctx context.Context, c *client.Client, call *runnerCall, arg
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(call.TimeoutMS)*time.Millisecond)
 		defer cancel()
 	}
-	revision, _ := strconv.ParseInt(strings.Trim(args.IfMatch, `"`), 10, 64) // Revision 0 matches any revision.
+	revision, _ := strconv.ParseInt(strings.Trim(args.IfMatch, `"`), 10, 64) // It is 0 without If-Match.
 	switch call.Method {
 	case "reserve":
 		return c.Reserve(ctx, args.Key, args.ReserveRequest)
 	case "confirm":
+		if args.IfMatch == "" {
+			return c.Confirm(ctx, args.ID, args.Lines...)
+		}
 		return c.ConfirmRevision(ctx, args.ID, revision, args.Lines...)
 	case "cancel":
 		return c.Cancel(ctx, args.ID)

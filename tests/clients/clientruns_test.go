@@ -181,8 +181,11 @@ func callGoClient(t *testing.T, call *conformanceCall, id *string) (response any
 			r, err = reserveConcurrently(t, c, call.Concurrent, args.Key, args.ReserveRequest)
 		}
 	case "confirm":
-		revision, _ := strconv.ParseInt(strings.Trim(args.IfMatch, `"`), 10, 64) // Revision 0 matches any revision.
-		r, err = c.ConfirmRevision(t.Context(), args.ID, revision, args.Lines...)
+		if revision, parseErr := strconv.ParseInt(strings.Trim(args.IfMatch, `"`), 10, 64); parseErr == nil {
+			r, err = c.ConfirmRevision(t.Context(), args.ID, revision, args.Lines...)
+		} else {
+			r, err = c.Confirm(t.Context(), args.ID, args.Lines...)
+		}
 	case "cancel_key":
 		r, err = c.CancelKey(t.Context(), args.IdempotencyKey, args.BuyerID)
 	case "cancel":

@@ -25,9 +25,8 @@ def sent(method, *subject, **fields):
 class Sku(str, enum.Enum):
     MUG = "mug"
 
-for key in b"order-1", ("order-1",), 4711, uuid.uuid4(), Sku.MUG:
+for key in b"order-1", ("order-1",), 4711, 0, uuid.uuid4(), Sku.MUG:
     assert sent(client.pause, "mug", key=key)["Headers"]["key"] == str(key), key
-assert sent(client.pause, "mug", key=0)["Headers"] != sent(client.pause, "mug", key=0)["Headers"], "two calls share the key 0"
 assert sent(client.availabilities, skus=["mug"], buyer_id=b"ann")["Query"] == {"buyer_id": ["ann"]}
 assert sent(client.pause, Sku.MUG)["Path"] == "/v1/skus/mug/pause"
 assert sent(client.find_reservations, sku=Sku.MUG)["Query"] == {"sku": ["mug"]}
@@ -71,6 +70,34 @@ try {
 	env := []string{"NODE=" + startEchoStub(t), "LOG=" + filepath.Join(t.TempDir(), "errors")}
 	shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "php"), Env: env}
 	if got, want := string(shell.Run("php", []byte(script))), "4711;4712;1 warning;sent;"; got != want {
+		t.Errorf("the script printed %q, want %q", got, want)
+	}
+}
+
+// TestPHPArgumentPositions checks the methods that have gained or lost an argument.
+func TestPHPArgumentPositions(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	const script = `<?php
+spl_autoload_register(fn ($class) => require 'src/' . basename(strtr($class, '\\', '/')) . '.php');
+$client = new Stockade\Stockade(getenv('NODE'), timeout: 60);
+foreach ([
+    fn () => $client->move('mug', 'cup', 1, null, 'move-1'),
+    fn () => $client->move('mug', 'cup', 1, '2030-01-02T03:04:05Z'),
+    fn () => $client->resume('mug', 'resume-1'),
+    fn () => $client->patchSku('mug', '"7"', key: 'patch-1', low_at: 1),
+] as $call) {
+    try {
+        $call();
+    } catch (Stockade\StockadeError $error) {
+        echo implode(' ', json_decode($error->problem['detail'], true)['Headers']), ';';
+    } catch (InvalidArgumentException) {
+        echo 'not sent;';
+    }
+}
+`
+	shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "php"), Env: []string{"NODE=" + startEchoStub(t)}}
+	if got, want := string(shell.Run("php", []byte(script))), `move-1;not sent;resume-1;"7" patch-1;`; got != want {
 		t.Errorf("the script printed %q, want %q", got, want)
 	}
 }

@@ -5,10 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log"
 	"maps"
 	"math"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -41,6 +39,7 @@ var goParameters = map[string][]string{
 	"Client.CancelShipment":  {"key", "id", "request"},
 	"Stock.Create":           {"key", "sku", "request"},
 	"Stock.Change":           {"sku", "request"},
+	"Stock.ChangeWithKey":    {"key", "sku", "request"},
 	"Stock.Restock":          {"key", "sku", "request"},
 	"Stock.Adjust":           {"key", "sku", "request"},
 	"Stock.Count":            {"key", "sku", "request"},
@@ -48,11 +47,12 @@ var goParameters = map[string][]string{
 	"Stock.Move":             {"key", "sku", "request"},
 	"Stock.Pause":            {"key", "sku"},
 	"Stock.Resume":           {"key", "sku"},
+	"Stock.ResumeVersion":    {"key", "sku", "if_match"},
 	"Stock.ResetBuyers":      {"key", "sku"},
 	"Stock.ClearWaitlist":    {"key", "sku"},
 }
 
-// isMissingInGo reports whether the argument under test is a header for which the Go client has no parameter.
+// isMissingInGo reports whether the argument under test is a header for which the Go method has no parameter.
 func isMissingInGo(c *sweptCall) bool {
 	missing := map[string][]string{
 		"cancel":    {"key"},
@@ -61,11 +61,11 @@ func isMissingInGo(c *sweptCall) bool {
 		"patch_sku": {"if_match"},
 		"put_sku":   {"if_match", "if_none_match"},
 	}
-	return slices.Contains(missing[c.write.id], c.at.String())
+	return slices.Contains(missing[c.write.id], c.at.String()) || c.Method == "Stock.Change" && c.isKey()
 }
 
 // mayOmitInGo reports whether the Go client may omit an empty collection that is not nil, as its releases do.
-func mayOmitInGo(c *sweptCall, hasWarned bool) bool {
+func mayOmitInGo(c *sweptCall) bool {
 	switch name := c.at[len(c.at)-1]; {
 	case name == "metadata": // A new SKU has no metadata to remove.
 		return c.write.id == "put_sku" && (c.value == nil || c.value == "" || c.isEmptyList() || c.isEmptyObject())
@@ -78,7 +78,7 @@ func mayOmitInGo(c *sweptCall, hasWarned bool) bool {
 	case name == "instead_of": // An exchange without it only adds units.
 		return true
 	case name == "lines": // Without lines, these writes add no units. The others would affect the whole reservation.
-		return hasWarned || slices.Contains([]string{"reserve", "reserve_batch", "exchange"}, c.write.id)
+		return slices.Contains([]string{"reserve", "reserve_batch", "exchange"}, c.write.id)
 	}
 	return false
 }
@@ -136,10 +136,6 @@ func runGoSweep(t *testing.T, sweep *sweepInput) []sweepOutcome {
 			t.Fatalf("the sweep cannot call %s: add the method to goParameters", c.Method)
 		}
 	}
-	var logged bytes.Buffer
-	log.SetOutput(&logged) // The default logger of slog writes there.
-	defer log.SetOutput(os.Stderr)
-
 	outcomes := make([]sweepOutcome, len(sweep.Calls))
 	clients := newGoClients(t, sweep.Node)
 	var calls sync.WaitGroup
@@ -149,12 +145,6 @@ func runGoSweep(t *testing.T, sweep *sweepInput) []sweepOutcome {
 			continue
 		}
 		outcomes[i] = clients.call(t, c)
-		if logged.Len() > 0 { // A client logs each warning only once.
-			outcomes[i].Log = logged.String()
-			logged.Reset()
-			clients.close()
-			clients = newGoClients(t, sweep.Node)
-		}
 	}
 	calls.Wait()
 	clients.close()
@@ -214,7 +204,7 @@ func goParametersOf(c *sweptCall, value any) (parameters []any, err error) {
 	if revision, ok := rest["if_match"].(string); ok && strings.HasPrefix(revision, `"`) {
 		rest["if_match"] = json.Number(strings.Trim(revision, `"`))
 	}
-	if value == nil && c.at[len(c.at)-1] == firstElement && c.write.id != "patch_sku" {
+	if value == nil && len(c.at) > 0 && c.at[len(c.at)-1] == firstElement && c.write.id != "patch_sku" {
 		return nil, errors.New("an element cannot be nil")
 	}
 	for i, name := range goParameters[c.Method] {

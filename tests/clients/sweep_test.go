@@ -44,7 +44,7 @@ var sweptLibraries = map[string]sweptLibrary{
 		values:   []any{emptyObject, "$absent", "$lazy", "$set", "$map", "$invalidDate", "$symbol", "$bigint"},
 		methods:  func(w *sweptWrite) []string { return w.methods.TypeScriptAndPHP },
 		run:      sweepProgram("node sweep.mjs"),
-		isAbsent: func(c *sweptCall) bool { return c.value == "$absent" },
+		isAbsent: func(c *sweptCall) bool { return c.value == "$absent" && !c.selectsUnits() },
 	},
 	"python": {
 		values:   []any{emptyObject, "$lazy", "$set", "$bytes"},
@@ -81,16 +81,16 @@ type sweptCall struct {
 	at       argumentPath // The place of the value. It is empty if the value replaces TypeScript's options.
 	value    any
 	isValid  bool
+
+	fixedArguments map[string]any // The retry sweep sets all arguments, and has no value under test.
 }
 
 // sweepOutcome is the result of a call. Echo and Error are empty if the call succeeded without a request.
 type sweepOutcome struct {
 	Echo  string // An echoedRequest, if the library sent the call.
 	Error string // The reason why the library did not send the call.
-	Log   string // The warnings of the call.
 }
 
-// TestArgumentSweep runs alone, because it captures the default logger.
 func TestArgumentSweep(t *testing.T) {
 	writes := readWrites(t)
 	for language, library := range sweptLibraries {
@@ -195,6 +195,9 @@ func (c *sweptCall) positionalArguments() []any {
 
 // requestWith returns the arguments of the call by their names, with another value under test.
 func (c *sweptCall) requestWith(value any) map[string]any {
+	if c.fixedArguments != nil {
+		return maps.Clone(c.fixedArguments)
+	}
 	if len(c.at) > 0 {
 		return c.write.arguments.sampleWith(c.at, value).(map[string]any)
 	}
@@ -212,6 +215,11 @@ func (c *sweptCall) isItemField() bool { return c.write.isBatch() && len(c.at) =
 
 func (c *sweptCall) isKey() bool {
 	return c.at.String() == "key" || c.isItemField() && c.at[2] == "idempotency_key"
+}
+
+// selectsUnits reports whether the value under test is a list without which the write applies to the whole reservation.
+func (c *sweptCall) selectsUnits() bool {
+	return c.at.String() == "lines" && slices.Contains([]string{"confirm", "ship", "cancel_shipment", "return"}, c.write.id)
 }
 
 func (c *sweptCall) isEmptyList() bool { return reflect.DeepEqual(c.value, []any{}) }
@@ -270,8 +278,7 @@ func checkSweep(t *testing.T, sweep *sweepInput, outcomes []sweepOutcome) {
 		if echo.isAutomaticBatch(c.write) {
 			batched++
 		}
-		hasWarned := outcome.Log != "" || sweep.Concurrent // The log of concurrent calls does not show which call has warned.
-		if err := c.checkRequest(&echo, hasWarned); err != nil {
+		if err := c.checkRequest(&echo); err != nil {
 			t.Errorf("%v: %v", c, err)
 		}
 	}
@@ -287,13 +294,13 @@ func checkSweep(t *testing.T, sweep *sweepInput, outcomes []sweepOutcome) {
 }
 
 // checkRequest returns an error unless the request is one that the call permits.
-func (c *sweptCall) checkRequest(echo *echoedRequest, hasWarned bool) error {
+func (c *sweptCall) checkRequest(echo *echoedRequest) error {
 	got, err := echo.arguments(c.write)
 	if err != nil {
 		return err
 	}
 	hasGeneratedKey := removeGeneratedKeys(got)
-	permitted := c.permittedRequests(hasGeneratedKey, hasWarned)
+	permitted := c.permittedRequests(hasGeneratedKey)
 	for _, want := range permitted {
 		if c.isSameRequest(got, want) {
 			return nil
@@ -308,7 +315,7 @@ func (c *sweptCall) checkRequest(echo *echoedRequest, hasWarned bool) error {
 }
 
 // permittedRequests returns the arguments that a node may see for a call, apart from generated keys.
-func (c *sweptCall) permittedRequests(hasGeneratedKey, hasWarned bool) []map[string]any {
+func (c *sweptCall) permittedRequests(hasGeneratedKey bool) []map[string]any {
 	if len(c.at) == 0 {
 		if c.value == nil || c.value == "$absent" || c.value == false || c.value == "" || c.isEmptyObject() || c.isIndex() {
 			return []map[string]any{c.requestWith(omitted{})}
@@ -316,7 +323,7 @@ func (c *sweptCall) permittedRequests(hasGeneratedKey, hasWarned bool) []map[str
 		return nil
 	}
 	permitted := []map[string]any{c.requestWith(c.value)}
-	if c.mayOmit(hasGeneratedKey, hasWarned) {
+	if c.mayOmit(hasGeneratedKey) {
 		permitted = append(permitted, c.requestWith(omitted{}))
 	}
 	if c.language == "php" && c.isEmptyList() && c.wantsObject() {
@@ -332,23 +339,19 @@ func (c *sweptCall) permittedRequests(hasGeneratedKey, hasWarned bool) []map[str
 }
 
 // mayOmit reports whether a library may send a call without the value under test.
-func (c *sweptCall) mayOmit(hasGeneratedKey, hasWarned bool) bool {
+func (c *sweptCall) mayOmit(hasGeneratedKey bool) bool {
 	isAbsent := sweptLibraries[c.language].isAbsent(c)
 	switch {
-	case c.isKey(): // The library retries, so it must replace an empty key. Only Go ships all units without one.
-		isFalsy := c.value == nil || c.value == false || c.value == 0.0 || c.becomesNull()
+	case c.isKey(): // The library retries, so it must replace an empty key. The number 0 is a key.
+		isFalsy := c.value == nil || c.value == false || c.becomesNull()
 		isEmpty := isAbsent || isFalsy || c.isBlank() || c.isEmptyList() || c.isEmptyObject()
-		return isEmpty && (hasGeneratedKey || c.language == "go" && c.write.id == "ship")
-	case c.Method == "Client.ConfirmRevision" && c.at.String() == "if_match":
-		return isAbsent && hasWarned
+		return isEmpty && hasGeneratedKey
 	case isAbsent:
 		return true
 	case c.place() == "query": // A query cannot express null.
 		return c.value == nil
-	case c.language == "php":
-		return c.place() == "header" && c.isBlank() && hasWarned
 	case c.language == "go":
-		return mayOmitInGo(c, hasWarned)
+		return mayOmitInGo(c)
 	}
 	return false
 }
@@ -356,6 +359,9 @@ func (c *sweptCall) mayOmit(hasGeneratedKey, hasWarned bool) bool {
 // isSameRequest compares arguments. Parameters and keys are compared as text, without the spaces that HTTP removes from
 // a header.
 func (c *sweptCall) isSameRequest(got, want map[string]any) bool {
+	if revision := want["if_match"]; c.Method == "Client.ConfirmRevision" && (revision == nil || revision == 0.0) {
+		want["if_match"] = 1 // Revision 0 is how an event describes a reservation that was never changed.
+	}
 	for name, value := range want {
 		switch place := c.write.places[name]; {
 		case place == "header" && c.language == "go" && name == "if_match": // Go takes a number.

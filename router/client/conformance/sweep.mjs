@@ -46,7 +46,7 @@ async function make(client, call) {
   let error
   try {
     const outcomes = await client[call.method](...call.arguments.map(call.getters ? withGetters : expand))
-    error = outcomes[0]?.error // Only a batch method returns its error.
+    error = outcomes?.[0]?.error // Only a batch method returns its error.
   } catch (thrown) {
     error = thrown
   }

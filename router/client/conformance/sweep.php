@@ -45,11 +45,9 @@ function make(Stockade $client, array $call): array
 }
 
 $sweep = json_decode(stream_get_contents(STDIN), true);
-$log = tmpfile();
-ini_set('error_log', stream_get_meta_data($log)['uri']);
+$client = new Stockade($sweep['node'], timeout: 600);
 $outcomes = [];
 foreach ($sweep['calls'] as $call) {
-    $outcome = make(new Stockade($sweep['node'], timeout: 600), $call); // A client logs each warning only once.
-    $outcomes[] = $outcome + ['log' => stream_get_contents($log)];
+    $outcomes[] = (object) make($client, $call);
 }
 echo json_encode($outcomes, JSON_INVALID_UTF8_SUBSTITUTE);

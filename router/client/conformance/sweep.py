@@ -32,9 +32,11 @@ def invoke(client: object, call: dict[str, Any]) -> Any:
 
 
 def describe(result: Any) -> dict[str, str]:
-    """Converts an exception, or the outcomes of a batch."""
+    """Converts a response, an exception, or the outcomes of a batch."""
     if isinstance(result, list):
         return describe(result[0].error) if result else {}
+    if not isinstance(result, BaseException):
+        return {}
     if isinstance(result, StockadeError) and result.problem:
         return {"echo": result.problem["detail"]}
     if isinstance(result, StockadeError) and result.kind != "invalid":

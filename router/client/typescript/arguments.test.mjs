@@ -70,6 +70,12 @@ class RefundWithMethod {
   }
 }
 
+class LateItems {
+  get lines() {
+    return success.backordered
+  }
+}
+
 class Rules {
   get low_at() {
     return 5
@@ -111,6 +117,7 @@ const accepted = {
   'a class instance with getters': [(client) => client.return('r-1', new RefundWithGetters()), { lines }],
   'an object of another realm': [(client) => client.return('r-1', runInNewContext(`({ lines: ${JSON.stringify(lines)} })`)), { lines }],
   'an object without a prototype': [(client) => client.return('r-1', Object.assign(Object.create(null), { lines })), { lines }],
+  'undefined lines of a change, which keeps the cart': [(client) => client.change('r-1', { lines: undefined }), {}],
   'a date': [(client) => client.return('r-1', { happened_at: new Date(0) }), { happened_at: '1970-01-01T00:00:00.000Z' }],
   'an undefined argument after a request': [(client) => client.return({ id: 'r-1', lines }, undefined), { lines }],
   'the callback of map, with IDs': [(client) => Promise.all(['r-1'].map(client.return.bind(client))), {}],
@@ -134,6 +141,15 @@ const rejected = {
   'a key and lines after an ID': [(client) => client.return('r-1', 'refund-1', lines), /unexpected argument 3/],
   'lines as the third argument': [(client) => client.ship('r-1', undefined, lines), /unexpected argument 3/],
   'a revision and lines after an ID': [(client) => client.confirm('r-1', 0, lines), /unexpected argument 3/],
+  'undefined lines of a return': [(client) => client.return('r-1', { lines: success.backordered }), /invalid lines/],
+  'undefined lines of a confirm': [(client) => client.confirm({ id: 'r-1', lines: undefined }), /invalid lines/],
+  'undefined lines of a shipment': [(client) => client.ship('r-1', { lines: undefined }), /invalid lines/],
+  'undefined lines of a canceled shipment': [(client) => client.cancelShipment('r-1', { lines: undefined }), /invalid lines/],
+  'undefined lines from a getter': [(client) => client.return('r-1', new LateItems()), /invalid lines/],
+  'undefined lines in a batch': [(client) => client.actionsBatch({ actions: [{ op: 'return', id: 'r-1', lines: undefined }] }), /invalid lines/],
+  'an undefined revision in a batch': [
+    (client) => client.actionsBatch({ actions: [{ op: 'confirm', id: 'r-1', revision: success.revision }] }), /invalid revision/,
+  ],
   'lines that are a method': [(client) => client.return('r-1', new RefundWithMethod()), /invalid lines/],
   'NaN as the key of an item': [(client) => client.reserveBatch({ reservations: [{ ...lines[0], idempotency_key: Number.NaN }] }), /idempotency_key/],
   'an invalid date of a library': [
@@ -169,7 +185,7 @@ test('a search generates no key, although it can filter by one', async ({ mock }
 
 test('NaN in a batch leaves the other items to be sent, and each empty key is replaced', async ({ mock }) => {
   const fetch = mock.method(globalThis, 'fetch', async () => Response.json({}, { status: 400 }))
-  const reservations = [1, Number.NaN].map((quantity) => ({ sku: 'mug', quantity, idempotency_key: 0 }))
+  const reservations = [1, Number.NaN].map((quantity) => ({ sku: 'mug', quantity, idempotency_key: '' }))
   await new Stockade('stockade.invalid').reserveBatch({ reservations })
   const [first, second] = JSON.parse(fetch.mock.calls[0].arguments[1].body).reservations
   assert.deepEqual([first.quantity, second.quantity], [1, null])

@@ -25,9 +25,9 @@ export interface Action {
    */
   revision?: number
   /**
-   * The idempotency key of this action. Required for `change`, `exchange` and `cancel_shipment`, for `ship` with
-   * `lines`, and for `return` with `restock_sku`. Optional for other returns and shipments. Not allowed for `confirm`,
-   * `cancel` and `extend`, which are idempotent without a key.
+   * The idempotency key of this action. Required for `change`, `exchange` and `cancel_shipment`, and for `ship` and
+   * `return` with `lines`. Optional for other returns and shipments. Not allowed for `confirm`, `cancel` and `extend`,
+   * which are idempotent without a key.
    */
   idempotency_key?: string
   /** For `return`, whether the units had shipped. */
@@ -202,7 +202,7 @@ export interface AvailabilityTotal {
   in_stock: number
 }
 
-/** A temporary allocation that a SKU has received from another SKU. */
+/** A temporary allocation that a SKU has received from another SKU. Only earlier releases created such allocations. */
 export interface Borrowed {
   /** The source SKU, to which the units return. */
   from: string
@@ -479,7 +479,7 @@ export interface Event {
    * The type of the event. `reservation.present` and `sku.present` are not changes. They report the current state to
    * readers that start with `after=0`.
    */
-  type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present'
+  type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.shipped_by_time' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present'
   /** When the change took place. */
   timestamp?: string
   /** The reservation, SKU or buyer that the event is about. */
@@ -528,6 +528,11 @@ export interface EventData {
   left?: number
   /** The `reference` of a restock, the `reason` of an adjustment or inventory count, or the other SKU of a move. */
   reference?: string
+  /**
+   * For `sku.shipped_by_time`, the cutoff of the shipment. Each shard emits its own event. Read the SKU's earlier
+   * orders again to learn which of their units have shipped.
+   */
+  sold_before?: string
   /**
    * Marks a `reservation.present` event for an order that is past the retention period. Its `reservation` has no
    * `buyer_id` or `reference`, and its `expires_at` and `ended_at` are the approximate time of the sale. Only a stream
@@ -1191,7 +1196,7 @@ export interface SKU {
   max_per_reservation: number
   /**
    * The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
-   * means no limit. The limit does not apply to requests without a `buyer_id`.
+   * means no limit. With a limit, reservations require a `buyer_id`.
    */
   max_per_buyer: number
   /** The TTL of reservations that do not set `ttl_seconds`. */
@@ -1223,7 +1228,7 @@ export interface SKU {
   watch: boolean
   /** Whether reservations require a purchase token from `POST /v1/tokens`. */
   require_token: boolean
-  /** Whether reservations require a `buyer_id`. */
+  /** Whether reservations require a `buyer_id` even without `max_per_buyer`. */
   buyer_required: boolean
   /**
    * The SKUs and quantities that make up one bundle. Present only for a bundle, whose `available` is the number of
@@ -1382,7 +1387,7 @@ export interface SKUSummary {
   max_per_reservation: number
   /**
    * The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
-   * means no limit. The limit does not apply to requests without a `buyer_id`.
+   * means no limit. With a limit, reservations require a `buyer_id`.
    */
   max_per_buyer: number
   /** The TTL of reservations that do not set `ttl_seconds`. */
@@ -1414,7 +1419,7 @@ export interface SKUSummary {
   watch: boolean
   /** Whether reservations require a purchase token from `POST /v1/tokens`. */
   require_token: boolean
-  /** Whether reservations require a `buyer_id`. */
+  /** Whether reservations require a `buyer_id` even without `max_per_buyer`. */
   buyer_required: boolean
   /** When the SKU was created. */
   created_at: string
@@ -1796,8 +1801,8 @@ export interface ReturnRequest {
   /** The ID of the reservation. */
   id: string
   /**
-   * The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key` with this
-   * field.
+   * The units to return. By default, all units that have not been returned yet. This field requires an
+   * `Idempotency-Key`.
    */
   lines?: ReturnLine[] | undefined
   /**
@@ -1807,7 +1812,7 @@ export interface ReturnRequest {
   buyer_id?: string | undefined
   /**
    * Whether the returned units had shipped. `shipped` is for units that the buyer sent back. `unshipped` cancels units
-   * that never left the warehouse. Required for a partial return of a partly shipped SKU.
+   * that never left the warehouse. Required if the return could take a shipped unit.
    */
   from?: 'unshipped' | 'shipped' | undefined
   /**
@@ -2038,7 +2043,7 @@ export interface PutSkuRequest {
   max_per_reservation?: number | undefined
   /**
    * The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
-   * means no limit. The limit does not apply to requests without a `buyer_id`. The default is 0.
+   * means no limit. With a limit, reservations require a `buyer_id`. The default is 0.
    */
   max_per_buyer?: number | undefined
   /**
@@ -2070,10 +2075,7 @@ export interface PutSkuRequest {
   watch?: boolean | undefined
   /** Whether reservations require a purchase token from `POST /v1/tokens`. The default is `false`. */
   require_token?: boolean | undefined
-  /**
-   * Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from bypassing
-   * `max_per_buyer`. The default is `false`.
-   */
+  /** Whether reservations require a `buyer_id` even without `max_per_buyer`. The default is `false`. */
   buyer_required?: boolean | undefined
   /**
    * Defines this SKU as a bundle, and lists the SKUs and quantities in one bundle. A bundle has no stock of its own,
@@ -2143,7 +2145,7 @@ export interface PatchSkuRequest {
   max_per_reservation?: number | null | undefined
   /**
    * The per-buyer limit, in units. A buyer's open reservations, waitlist entries and purchases all count toward it. 0
-   * means no limit. The limit does not apply to requests without a `buyer_id`.
+   * means no limit. With a limit, reservations require a `buyer_id`.
    */
   max_per_buyer?: number | null | undefined
   /**
@@ -2175,10 +2177,7 @@ export interface PatchSkuRequest {
   watch?: boolean | null | undefined
   /** Whether reservations require a purchase token from `POST /v1/tokens`. */
   require_token?: boolean | null | undefined
-  /**
-   * Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from bypassing
-   * `max_per_buyer`.
-   */
+  /** Whether reservations require a `buyer_id` even without `max_per_buyer`. */
   buyer_required?: boolean | null | undefined
   /**
    * The new components of a bundle. Existing reservations do not change. You cannot turn a SKU with its own stock into
@@ -2214,6 +2213,11 @@ export interface PatchSkuRequest {
    * `sale_starts_at` is a new draw. 0 means no draw.
    */
   draw_seconds?: number | null | undefined
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
 }
 
 export interface DeleteSkuRequest {
@@ -2261,6 +2265,11 @@ export interface ResumeRequest {
    * one for its own retries.
    */
   key?: string | undefined
+  /**
+   * Applies the request only if the current version matches this `ETag` value. `*` matches any version. Operations that
+   * do not list this header do not check it.
+   */
+  if_match?: string | undefined
 }
 
 export interface RestockRequest {
@@ -2350,11 +2359,6 @@ export interface MoveRequest {
   to_sku: string
   /** The number of units to move. */
   quantity: number
-  /**
-   * When unsold units return to the source SKU. The time must be in the future, and is rounded up to a whole second. By
-   * default, the move is permanent.
-   */
-  back_at?: string | undefined
   /**
    * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
    * one for its own retries.
@@ -2471,6 +2475,11 @@ export interface ResetBuyerRequest {
    * The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a slash as `%2F`.
    */
   buyer: string
+  /**
+   * The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the client generates
+   * one for its own retries.
+   */
+  key?: string | undefined
 }
 
 export interface ResetBuyersRequest {
@@ -2566,7 +2575,8 @@ export type TypedEvent =
   | Told<Exclude<Extract<EventType, `reservation.${string}`>, OfReceipt | 'reservation.returned_late'>, { reservation: Reservation }>
   | Told<'reservation.returned_late', { reservation: LateReturn }>
   | Told<OfReceipt, Required<Pick<EventData, 'receipt'>>>
-  | Told<Extract<EventType, `sku.${string}`>, { sku: SKUSummary }>
+  | Told<Exclude<Extract<EventType, `sku.${string}`>, 'sku.shipped_by_time'>, { sku: SKUSummary }>
+  | Told<'sku.shipped_by_time', { sku: SKUSummary; sold_before: string }>
   | Told<'buyer.erased', { buyer_id: string }>
 
 /**
@@ -3044,8 +3054,7 @@ export class Stockade {
    * shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
    * subtracted from `on_hand` twice: once by the count and once by the shipment.
    *
-   * If the whole order was canceled before, a request without `lines` records nothing, and its response has a
-   * `warning`.
+   * If the whole order was canceled before, a request without `lines` fails with `reservation-canceled`.
    *
    * `lines` is required in two cases:
    *
@@ -3073,8 +3082,7 @@ export class Stockade {
    * shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
    * subtracted from `on_hand` twice: once by the count and once by the shipment.
    *
-   * If the whole order was canceled before, a request without `lines` records nothing, and its response has a
-   * `warning`.
+   * If the whole order was canceled before, a request without `lines` fails with `reservation-canceled`.
    *
    * `lines` is required in two cases:
    *
@@ -3100,8 +3108,8 @@ export class Stockade {
    * the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`. They do
    * not become available. To refund the buyer, record a return instead.
    *
-   * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned. Such a request
-   * succeeds and uses up its key even if nothing has shipped. With `lines`, it gets 400 instead.
+   * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned. If you have not
+   * recorded any shipment of the order yet, the request gets 400, and you can retry it with the same key.
    *
    * `happened_at` is required, so that an inventory count since then does not include the units twice. For a shipment
    * that never left the warehouse, send the time of the shipment. For a shipment that came back, send the time of its
@@ -3123,8 +3131,8 @@ export class Stockade {
    * the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`. They do
    * not become available. To refund the buyer, record a return instead.
    *
-   * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned. Such a request
-   * succeeds and uses up its key even if nothing has shipped. With `lines`, it gets 400 instead.
+   * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned. If you have not
+   * recorded any shipment of the order yet, the request gets 400, and you can retry it with the same key.
    *
    * `happened_at` is required, so that an inventory count since then does not include the units twice. For a shipment
    * that never left the warehouse, send the time of the shipment. For a shipment that came back, send the time of its
@@ -3150,9 +3158,11 @@ export class Stockade {
    * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
    * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
    *
-   * With `from` but without `lines`, the return takes only the units of that kind, and succeeds even if there are none.
-   * If units stay sold, the response has a `warning`, and a later attempt needs a new key. With `lines`, a return that
-   * precedes the report of its shipment gets 400, and you can retry it with the same key.
+   * With `from` but without `lines`, the return takes only the units of that kind. If units stay sold, the response has
+   * a `warning`, and a later attempt needs a new key. If the buyer keeps a shipped, tracked unit, such a return from
+   * `unshipped` leaves the untracked lines sold, such as a coupon.
+   *
+   * A return from `shipped` that precedes the report of its shipment gets 400, and you can retry it with the same key.
    *
    * To put shipped units into another SKU, such as another location, set `restock_sku` on their line, and send
    * `happened_at`. Stockade records the return first, and then restocks that SKU. If the request fails with a temporary
@@ -3162,9 +3172,9 @@ export class Stockade {
    * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
    * restarts the window. After the window ends, record returned units as a restock instead.
    *
-   * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
-   * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
-   * nothing. After a rejection, you can fix the cause and retry with the same key.
+   * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. Without `lines`, a
+   * retry finds nothing left to return and changes nothing. After a rejection, you can fix the cause and retry with the
+   * same key.
    *
    * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
    * It shows the current reservation after that period, or if the reservation has more than 32 lines.
@@ -3180,9 +3190,11 @@ export class Stockade {
    * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from` to
    * say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
    *
-   * With `from` but without `lines`, the return takes only the units of that kind, and succeeds even if there are none.
-   * If units stay sold, the response has a `warning`, and a later attempt needs a new key. With `lines`, a return that
-   * precedes the report of its shipment gets 400, and you can retry it with the same key.
+   * With `from` but without `lines`, the return takes only the units of that kind. If units stay sold, the response has
+   * a `warning`, and a later attempt needs a new key. If the buyer keeps a shipped, tracked unit, such a return from
+   * `unshipped` leaves the untracked lines sold, such as a coupon.
+   *
+   * A return from `shipped` that precedes the report of its shipment gets 400, and you can retry it with the same key.
    *
    * To put shipped units into another SKU, such as another location, set `restock_sku` on their line, and send
    * `happened_at`. Stockade records the return first, and then restocks that SKU. If the request fails with a temporary
@@ -3192,9 +3204,9 @@ export class Stockade {
    * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
    * restarts the window. After the window ends, record returned units as a restock instead.
    *
-   * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
-   * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
-   * nothing. After a rejection, you can fix the cause and retry with the same key.
+   * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. Without `lines`, a
+   * retry finds nothing left to return and changes nothing. After a rejection, you can fix the cause and retry with the
+   * same key.
    *
    * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
    * It shows the current reservation after that period, or if the reservation has more than 32 lines.
@@ -3211,8 +3223,8 @@ export class Stockade {
    * in-stock lines, unless all of its backordered units of every SKU arrived before `sold_before`. The reservation's
    * `ready_at` is the time when the last unit arrived.
    *
-   * The operation emits `sku.shipped` events, but no events for the individual reservations. To undo it, cancel the
-   * shipment of each order.
+   * The operation emits `sku.shipped` and `sku.shipped_by_time` events, but no events for the individual reservations.
+   * To undo it, cancel the shipment of each order.
    *
    * **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
    * `sold_before` is a new request. No key is needed if `sold_before` is in the past.
@@ -3230,8 +3242,8 @@ export class Stockade {
    * in-stock lines, unless all of its backordered units of every SKU arrived before `sold_before`. The reservation's
    * `ready_at` is the time when the last unit arrived.
    *
-   * The operation emits `sku.shipped` events, but no events for the individual reservations. To undo it, cancel the
-   * shipment of each order.
+   * The operation emits `sku.shipped` and `sku.shipped_by_time` events, but no events for the individual reservations.
+   * To undo it, cancel the shipment of each order.
    *
    * **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
    * `sold_before` is a new request. No key is needed if `sold_before` is in the past.
@@ -3263,9 +3275,9 @@ export class Stockade {
    * A waitlist has room for 10,000 entries, and an entry waits for up to 30 days. To leave the waitlist, cancel the
    * reservation.
    *
-   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are scoped
-   * to `buyer_id`. In a replay, `status` is `waiting` until the entry has received its offer, and `reserved` afterward.
-   * Read `status_now` for the current state. If the request is rejected, you can try again with the same key.
+   * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to `buyer_id`. In a replay, `status` is
+   * `waiting` until the entry has received its offer, and `reserved` afterward. Read `status_now` for the current
+   * state. If the request is rejected, you can try again with the same key.
    *
    * **Replays.** A replay shows the current entry.
    */
@@ -3488,9 +3500,11 @@ export class Stockade {
    * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
    * the change as soon as they are reachable.
    *
-   * **Idempotency.** This operation ignores an idempotency key. A retry sets the same values again, even if another
-   * client has changed them in between. To prevent that, send `If-Match`. The retry of a successful update then returns
-   * 412, because the version has changed.
+   * **Idempotency.** An `Idempotency-Key` is optional. A retry with the same key changes nothing, and succeeds even if
+   * `If-Match` no longer matches. Without a key, a retry sets the same values again, even if another client has changed
+   * them in between. Keys are scoped to the SKU. Use a new key for each change, and after a 409 error.
+   *
+   * **Replays.** A replay shows the current state of the SKU.
    */
   patchSku(sku: string, request?: Omit<PatchSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -3506,18 +3520,20 @@ export class Stockade {
    * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
    * the change as soon as they are reachable.
    *
-   * **Idempotency.** This operation ignores an idempotency key. A retry sets the same values again, even if another
-   * client has changed them in between. To prevent that, send `If-Match`. The retry of a successful update then returns
-   * 412, because the version has changed.
+   * **Idempotency.** An `Idempotency-Key` is optional. A retry with the same key changes nothing, and succeeds even if
+   * `If-Match` no longer matches. Without a key, a retry sets the same values again, even if another client has changed
+   * them in between. Keys are scoped to the SKU. Use a new key for each change, and after a 409 error.
+   *
+   * **Replays.** A replay shows the current state of the SKU.
    */
   patchSku(request: PatchSkuRequest): Promise<SKU | SKUVersion>
 
   /**
    * Delete a SKU.
    *
-   * Deletes a SKU and discards its remaining stock. If another SKU lent units to this SKU through a move with
-   * `back_at`, the unsold units go back to that SKU. A SKU that you later create with the same name is unrelated to the
-   * deleted one. You cannot rename a SKU.
+   * Deletes a SKU and discards its remaining stock. If the SKU has a temporary allocation in `borrowed`, the unsold
+   * units go back to its source. A SKU that you later create with the same name is unrelated to the deleted one. You
+   * cannot rename a SKU.
    *
    * All of these conditions must hold:
    *
@@ -3532,9 +3548,9 @@ export class Stockade {
   /**
    * Delete a SKU.
    *
-   * Deletes a SKU and discards its remaining stock. If another SKU lent units to this SKU through a move with
-   * `back_at`, the unsold units go back to that SKU. A SKU that you later create with the same name is unrelated to the
-   * deleted one. You cannot rename a SKU.
+   * Deletes a SKU and discards its remaining stock. If the SKU has a temporary allocation in `borrowed`, the unsold
+   * units go back to its source. A SKU that you later create with the same name is unrelated to the deleted one. You
+   * cannot rename a SKU.
    *
    * All of these conditions must hold:
    *
@@ -3603,9 +3619,11 @@ export class Stockade {
    * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
    * the change as soon as they are reachable.
    *
-   * **Idempotency.** Resuming a SKU that is not paused returns 200. This operation ignores an idempotency key and
-   * `If-Match`, so a retry resumes the SKU again if another client has paused it in between. To prevent that, use `POST
-   * /v1/bulk` with a key.
+   * **Idempotency.** Resuming a SKU that is not paused returns 200. An `Idempotency-Key` is optional. A retry with the
+   * same key changes nothing, and succeeds even if `If-Match` no longer matches. Without a key or `If-Match`, a retry
+   * resumes the SKU again if another client has paused it in between. Keys are scoped to the SKU.
+   *
+   * **Replays.** A replay shows the current state of the SKU, which can be paused again.
    */
   resume(sku: string, request?: Omit<ResumeRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -3619,9 +3637,11 @@ export class Stockade {
    * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
    * the change as soon as they are reachable.
    *
-   * **Idempotency.** Resuming a SKU that is not paused returns 200. This operation ignores an idempotency key and
-   * `If-Match`, so a retry resumes the SKU again if another client has paused it in between. To prevent that, use `POST
-   * /v1/bulk` with a key.
+   * **Idempotency.** Resuming a SKU that is not paused returns 200. An `Idempotency-Key` is optional. A retry with the
+   * same key changes nothing, and succeeds even if `If-Match` no longer matches. Without a key or `If-Match`, a retry
+   * resumes the SKU again if another client has paused it in between. Keys are scoped to the SKU.
+   *
+   * **Replays.** A replay shows the current state of the SKU, which can be paused again.
    */
   resume(request: ResumeRequest): Promise<SKU | SKUVersion>
 
@@ -3680,9 +3700,8 @@ export class Stockade {
    * counted the SKU since then, Stockade assumes that the count already included the difference. The adjustment then
    * changes only the book inventory (`booked`), and leaves `on_hand` as it is.
    *
-   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
-   * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can fix
-   * the cause and retry with the same key.
+   * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the SKU, and are kept for the return window
+   * (60 days by default). After a rejection, you can fix the cause and retry with the same key.
    *
    * **Replays.** A replay shows the current state of the SKU.
    */
@@ -3705,9 +3724,8 @@ export class Stockade {
    * counted the SKU since then, Stockade assumes that the count already included the difference. The adjustment then
    * changes only the book inventory (`booked`), and leaves `on_hand` as it is.
    *
-   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
-   * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can fix
-   * the cause and retry with the same key.
+   * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the SKU, and are kept for the return window
+   * (60 days by default). After a rejection, you can fix the cause and retry with the same key.
    *
    * **Replays.** A replay shows the current state of the SKU.
    */
@@ -3796,24 +3814,13 @@ export class Stockade {
   /**
    * Move units to another SKU.
    *
-   * Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs must
-   * exist.
+   * Moves available units from this SKU to `to_sku`, whose stock is counted separately, for example to another
+   * location. Both SKUs must exist. An inventory count of the source SKU must not include the moved units.
    *
-   * Set `back_at` to make the move a temporary allocation. At `back_at`, the target SKU gives back its unsold units,
-   * but no more than `quantity`:
+   * To share one shelf between sales channels, or to set units aside for a presale, use a quota instead.
+   * `docs/selling/quotas.md` describes quotas.
    *
-   * - Available units go back immediately.
-   * - Reserved units go back if their reservation is canceled or expires. However, a restock of the target SKU after
-   *   `back_at` ends the allocation, so that Stockade never takes the target's own stock. For example, 2 units are
-   *   reserved at `back_at`, and the target then receives 10 units. If the reservation now expires, the target keeps
-   *   all 12 units.
-   * - Sold units do not go back.
-   *
-   * The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
-   * move that would exceed this limit fails with `invalid-request`.
-   *
-   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys are
-   * scoped to the source SKU.
+   * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the source SKU.
    *
    * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
    * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
@@ -3826,24 +3833,13 @@ export class Stockade {
   /**
    * Move units to another SKU.
    *
-   * Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs must
-   * exist.
+   * Moves available units from this SKU to `to_sku`, whose stock is counted separately, for example to another
+   * location. Both SKUs must exist. An inventory count of the source SKU must not include the moved units.
    *
-   * Set `back_at` to make the move a temporary allocation. At `back_at`, the target SKU gives back its unsold units,
-   * but no more than `quantity`:
+   * To share one shelf between sales channels, or to set units aside for a presale, use a quota instead.
+   * `docs/selling/quotas.md` describes quotas.
    *
-   * - Available units go back immediately.
-   * - Reserved units go back if their reservation is canceled or expires. However, a restock of the target SKU after
-   *   `back_at` ends the allocation, so that Stockade never takes the target's own stock. For example, 2 units are
-   *   reserved at `back_at`, and the target then receives 10 units. If the reservation now expires, the target keeps
-   *   all 12 units.
-   * - Sold units do not go back.
-   *
-   * The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
-   * move that would exceed this limit fails with `invalid-request`.
-   *
-   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys are
-   * scoped to the source SKU.
+   * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the source SKU.
    *
    * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
    * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
@@ -3951,8 +3947,8 @@ export class Stockade {
    * Stockade cancels the entry instead. If the entry was created before a cluster split, Stockade can cancel it at its
    * turn even within the limit. The buyer can then join again.
    *
-   * **Idempotency.** This operation does not use an idempotency key. Retry with care, because each request resets the
-   * usage to zero. A retry therefore also clears any usage since the first request.
+   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry also resets any usage since the first
+   * request. Keys are scoped to the SKU and the buyer.
    */
   resetBuyer(sku: string, request: Omit<ResetBuyerRequest, 'sku'>): Promise<void>
   /**
@@ -3964,8 +3960,8 @@ export class Stockade {
    * Stockade cancels the entry instead. If the entry was created before a cluster split, Stockade can cancel it at its
    * turn even within the limit. The buyer can then join again.
    *
-   * **Idempotency.** This operation does not use an idempotency key. Retry with care, because each request resets the
-   * usage to zero. A retry therefore also clears any usage since the first request.
+   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry also resets any usage since the first
+   * request. Keys are scoped to the SKU and the buyer.
    */
   resetBuyer(request: ResetBuyerRequest): Promise<void>
 
@@ -3980,8 +3976,8 @@ export class Stockade {
    * The response normally has `effective_at`. If a shard is still applying a new limit or another policy change when
    * the timeout ends, the response lists that shard in `pending_shards` instead.
    *
-   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry also resets any usage since the first
-   * request. After a 504 error, some shards may not have applied the reset. Retry with the same key to complete it.
+   * **Idempotency.** An `Idempotency-Key` is required. After a 504 error, some shards may not have applied the reset.
+   * Retry with the same key to complete it.
    */
   resetBuyers(sku: string, request?: Omit<ResetBuyersRequest, 'sku'>): Promise<ResetBuyers>
   /**
@@ -3995,8 +3991,8 @@ export class Stockade {
    * The response normally has `effective_at`. If a shard is still applying a new limit or another policy change when
    * the timeout ends, the response lists that shard in `pending_shards` instead.
    *
-   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry also resets any usage since the first
-   * request. After a 504 error, some shards may not have applied the reset. Retry with the same key to complete it.
+   * **Idempotency.** An `Idempotency-Key` is required. After a 504 error, some shards may not have applied the reset.
+   * Retry with the same key to complete it.
    */
   resetBuyers(request: ResetBuyersRequest): Promise<ResetBuyers>
 
@@ -4011,9 +4007,8 @@ export class Stockade {
    * the response lists that shard in `pending_shards` instead. Its entries receive no offer, but have the status
    * `waiting` until the shard is reachable.
    *
-   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry also cancels the entries that were
-   * created since the first request. After a 504 error, some entries may remain. Retry with the same key to cancel
-   * them.
+   * **Idempotency.** An `Idempotency-Key` is required. After a 504 error, some entries may remain. Retry with the same
+   * key to cancel them.
    */
   clearWaitlist(sku: string, request?: Omit<ClearWaitlistRequest, 'sku'>): Promise<ClearedWaitlist>
   /**
@@ -4027,9 +4022,8 @@ export class Stockade {
    * the response lists that shard in `pending_shards` instead. Its entries receive no offer, but have the status
    * `waiting` until the shard is reachable.
    *
-   * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry also cancels the entries that were
-   * created since the first request. After a 504 error, some entries may remain. Retry with the same key to cancel
-   * them.
+   * **Idempotency.** An `Idempotency-Key` is required. After a 504 error, some entries may remain. Retry with the same
+   * key to cancel them.
    */
   clearWaitlist(request: ClearWaitlistRequest): Promise<ClearedWaitlist>
 

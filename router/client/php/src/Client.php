@@ -56,8 +56,6 @@ abstract class Client
     private float $probeDelay;
     /** @var array<int, true> The nodes whose addresses cURL has rejected. */
     private array $malformed = [];
-    /** @var array<string, true> The arguments whose empty values the client has logged. */
-    private array $loggedEmpty = [];
     private bool $hasLoggedKeyOfBatch = false;
     /** @var array<int, SocketTransport> The transports of the nodes that the client has used, by node. */
     private array $sockets = [];
@@ -208,7 +206,7 @@ abstract class Client
             if ($succeeded) {
                 return $answer['body'];
             }
-            $unknown = !$call['isRead'] && self::leavesUnknown($method, $answer, $unknown);
+            $unknown = !$call['isRead'] && self::leavesUnknown($method, $path, $answer, $unknown);
             if ($this->isFinal($call, $answer) || !$this->prepareRetry($call, $answer)) {
                 throw self::error($answer, $unknown, $given['key'] ?? null);
             }
@@ -271,7 +269,7 @@ abstract class Client
                         $overloads[] = ['retryAfter' => self::ITEM_RETRY_AFTER] + $failure;
                     }
                 }
-                $unknown = self::leavesUnknown('POST', $failure, $outcomes[$index]->error->unknown ?? false);
+                $unknown = self::leavesUnknown('POST', $path, $failure, $outcomes[$index]->error->unknown ?? false);
                 $outcomes[$index] = new BatchOutcome(error: self::error($failure, $unknown, $key), key: $key);
                 if ($this->isFinal($call, $failure)) {
                     unset($pending[$index]);
@@ -523,7 +521,7 @@ abstract class Client
      *
      * @param Answer $answer
      */
-    private static function leavesUnknown(string $method, array $answer, bool $unknownBefore): bool
+    private static function leavesUnknown(string $method, string $path, array $answer, bool $unknownBefore): bool
     {
         if ($answer['unsent']) {
             return $unknownBefore;
@@ -538,8 +536,13 @@ abstract class Client
             return true;
         }
         // A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
-        return $unknownBefore
-            && (\in_array($answer['status'], [401, 403], true) || \in_array($method, ['PATCH', 'DELETE'], true));
+        return $unknownBefore && (\in_array($answer['status'], [401, 403], true) || self::mayRejectRetry($method, $path));
+    }
+
+    /** Reports whether a success can cause the rejection of its retry, because the cluster may store no key for it. */
+    private static function mayRejectRetry(string $method, string $path): bool
+    {
+        return \in_array($method, ['PATCH', 'DELETE'], true) || \str_ends_with($path, '/resume');
     }
 
     /**
@@ -619,11 +622,10 @@ abstract class Client
             if (\preg_match('/[[:cntrl:]]/', $rest[$name])) {
                 throw new \InvalidArgumentException("invalid $name: it must not contain control characters");
             }
-            if (\trim($rest[$name]) !== '') {
-                $headers[] = "$header: $rest[$name]";
-            } else {
-                $this->logEmptyHeader($name, $header);
+            if (\trim($rest[$name]) === '') { // cURL would omit the header, and with it the precondition.
+                throw new \InvalidArgumentException("invalid $name: it is empty, so pass a value, or null to omit it");
             }
+            $headers[] = "$header: $rest[$name]";
             unset($rest[$name]);
         }
         if (($rest['metadata'] ?? null) === []) { // An empty array would be encoded as a JSON list.
@@ -634,18 +636,6 @@ abstract class Client
             self::rejectOpaqueObjects($rest);
         }
         return [$path, $headers, $body];
-    }
-
-    /**
-     * Logs once that a request omits a header. An exception would fail a confirm after its payment, and frameworks turn
-     * trigger_error into one.
-     */
-    private function logEmptyHeader(string $name, string $header): void
-    {
-        if (!isset($this->loggedEmpty[$name])) {
-            $this->loggedEmpty[$name] = true;
-            \error_log("stockade: $name is empty, so the request has no $header header. Pass a value, or null to omit it.");
-        }
     }
 
     /**

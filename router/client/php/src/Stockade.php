@@ -36,8 +36,8 @@ namespace Stockade;
  * @phpstan-type CountItem array{sku: string, idempotency_key?: string, counted: int, counted_at?: string, booked?: int, reason?: string}
  * @phpstan-type CountedSKU array{sku: string, version: int, on_hand: int, booked: int, short: int}
  * @phpstan-type ErasedBuyer array{erased: int, silent: list<string>}
- * @phpstan-type Event array{cursor?: string, id?: string, type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present', timestamp?: string, data?: EventData, truncated?: bool, behind_since?: string, stalled?: bool}
- * @phpstan-type EventData array{reservation?: Reservation | LateReturn, receipt?: array<string, mixed>, sku?: SKUSummary, buyer_id?: string, change?: int, left?: int, reference?: string, from_receipt?: bool}
+ * @phpstan-type Event array{cursor?: string, id?: string, type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.shipped_by_time' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present', timestamp?: string, data?: EventData, truncated?: bool, behind_since?: string, stalled?: bool}
+ * @phpstan-type EventData array{reservation?: Reservation | LateReturn, receipt?: array<string, mixed>, sku?: SKUSummary, buyer_id?: string, change?: int, left?: int, reference?: string, sold_before?: string, from_receipt?: bool}
  * @phpstan-type FieldError array{pointer?: string, column?: string, header?: string, parameter?: string, detail: string, hint?: Hint}
  * @phpstan-type GoesOnSale array{skus: int, units: int, examples: list<UnitsOnSale>}
  * @phpstan-type HeldLine array{sku: string, quantity: int}
@@ -614,8 +614,7 @@ class Stockade extends Client
      * shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
      * subtracted from `on_hand` twice: once by the count and once by the shipment.
      *
-     * If the whole order was canceled before, a request without `lines` records nothing, and its response has a
-     * `warning`.
+     * If the whole order was canceled before, a request without `lines` fails with `reservation-canceled`.
      *
      * `lines` is required in two cases:
      *
@@ -657,8 +656,8 @@ class Stockade extends Client
      * brings the goods back. The units count as unshipped again, and are added to the SKU's `committed` and `on_hand`.
      * They do not become available. To refund the buyer, record a return instead.
      *
-     * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned. Such a request
-     * succeeds and uses up its key even if nothing has shipped. With `lines`, it gets 400 instead.
+     * Omit `lines` to cancel the shipment of all units that have shipped and have not been returned. If you have not
+     * recorded any shipment of the order yet, the request gets 400, and you can retry it with the same key.
      *
      * `happened_at` is required, so that an inventory count since then does not include the units twice. For a shipment
      * that never left the warehouse, send the time of the shipment. For a shipment that came back, send the time of its
@@ -702,9 +701,12 @@ class Stockade extends Client
      * Omit `lines` to return all units that have not been returned yet. Send `lines` for a partial return. Set `from`
      * to say whether the units had shipped. Set `disposition` to `write_off` for units that cannot be sold again.
      *
-     * With `from` but without `lines`, the return takes only the units of that kind, and succeeds even if there are
-     * none. If units stay sold, the response has a `warning`, and a later attempt needs a new key. With `lines`, a
-     * return that precedes the report of its shipment gets 400, and you can retry it with the same key.
+     * With `from` but without `lines`, the return takes only the units of that kind. If units stay sold, the response
+     * has a `warning`, and a later attempt needs a new key. If the buyer keeps a shipped, tracked unit, such a return
+     * from `unshipped` leaves the untracked lines sold, such as a coupon.
+     *
+     * A return from `shipped` that precedes the report of its shipment gets 400, and you can retry it with the same
+     * key.
      *
      * To put shipped units into another SKU, such as another location, set `restock_sku` on their line, and send
      * `happened_at`. Stockade records the return first, and then restocks that SKU. If the request fails with a
@@ -714,21 +716,21 @@ class Stockade extends Client
      * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
      * restarts the window. After the window ends, record returned units as a restock instead.
      *
-     * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
-     * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
-     * nothing. After a rejection, you can fix the cause and retry with the same key.
+     * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. Without `lines`,
+     * a retry finds nothing left to return and changes nothing. After a rejection, you can fix the cause and retry with
+     * the same key.
      *
      * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
      * request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
      *
      * @param string $id The ID of the reservation.
      * @param list<ReturnLine>|null $lines The units to return. By default, all units that have not been returned yet.
-     *     Send an `Idempotency-Key` with this field.
+     *     This field requires an `Idempotency-Key`.
      * @param string|null $buyer_id The `buyer_id` of the reservation, up to 128 bytes. You can omit this field, because
      *     Stockade finds the buyer from the reservation.
      * @param 'unshipped' | 'shipped'|null $from Whether the returned units had shipped. `shipped` is for units that the
-     *     buyer sent back. `unshipped` cancels units that never left the warehouse. Required for a partial return of a
-     *     partly shipped SKU.
+     *     buyer sent back. `unshipped` cancels units that never left the warehouse. Required if the return could take a
+     *     shipped unit.
      * @param 'resell' | 'write_off'|null $disposition What happens to the returned units. `resell` (the default) makes
      *     them available again. `write_off` removes them from stock, for example because they are damaged.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
@@ -759,8 +761,8 @@ class Stockade extends Client
      * its in-stock lines, unless all of its backordered units of every SKU arrived before `sold_before`. The
      * reservation's `ready_at` is the time when the last unit arrived.
      *
-     * The operation emits `sku.shipped` events, but no events for the individual reservations. To undo it, cancel the
-     * shipment of each order.
+     * The operation emits `sku.shipped` and `sku.shipped_by_time` events, but no events for the individual
+     * reservations. To undo it, cancel the shipment of each order.
      *
      * **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
      * `sold_before` is a new request. No key is needed if `sold_before` is in the past.
@@ -810,10 +812,9 @@ class Stockade extends Client
      * A waitlist has room for 10,000 entries, and an entry waits for up to 30 days. To leave the waitlist, cancel the
      * reservation.
      *
-     * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are
-     * scoped to `buyer_id`. In a replay, `status` is `waiting` until the entry has received its offer, and `reserved`
-     * afterward. Read `status_now` for the current state. If the request is rejected, you can try again with the same
-     * key.
+     * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to `buyer_id`. In a replay, `status` is
+     * `waiting` until the entry has received its offer, and `reserved` afterward. Read `status_now` for the current
+     * state. If the request is rejected, you can try again with the same key.
      *
      * **Replays.** A replay shows the current entry.
      *
@@ -1114,8 +1115,8 @@ class Stockade extends Client
      * @param int|null $max_per_reservation The maximum number of units of this SKU in one reservation. 0 means no
      *     limit. The default is 0.
      * @param int|null $max_per_buyer The per-buyer limit, in units. A buyer's open reservations, waitlist entries and
-     *     purchases all count toward it. 0 means no limit. The limit does not apply to requests without a `buyer_id`.
-     *     The default is 0.
+     *     purchases all count toward it. 0 means no limit. With a limit, reservations require a `buyer_id`. The default
+     *     is 0.
      * @param int|null $default_ttl_seconds The TTL of reservations that do not set `ttl_seconds`. It must not exceed
      *     `max_ttl_seconds`. The default is 600, or `max_ttl_seconds` if that is lower.
      * @param int|null $max_ttl_seconds The highest `ttl_seconds` that a request can set. It must not be less than
@@ -1131,8 +1132,8 @@ class Stockade extends Client
      *     1,000 SKUs are watched, some series are missing or incomplete. The default is `false`.
      * @param bool|null $require_token Whether reservations require a purchase token from `POST /v1/tokens`. The default
      *     is `false`.
-     * @param bool|null $buyer_required Whether reservations require a `buyer_id`. Set this to prevent requests without
-     *     a buyer from bypassing `max_per_buyer`. The default is `false`.
+     * @param bool|null $buyer_required Whether reservations require a `buyer_id` even without `max_per_buyer`. The
+     *     default is `false`.
      * @param list<Component>|null $components Defines this SKU as a bundle, and lists the SKUs and quantities in one
      *     bundle. A bundle has no stock of its own, and reserving it reserves its components. The components' per-buyer
      *     limits, TTLs and `late_confirm` policies apply.
@@ -1201,32 +1202,38 @@ class Stockade extends Client
      * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
      * the change as soon as they are reachable.
      *
-     * **Idempotency.** This operation ignores an idempotency key. A retry sets the same values again, even if another
-     * client has changed them in between. To prevent that, send `If-Match`. The retry of a successful update then
-     * returns 412, because the version has changed.
+     * **Idempotency.** An `Idempotency-Key` is optional. A retry with the same key changes nothing, and succeeds even
+     * if `If-Match` no longer matches. Without a key, a retry sets the same values again, even if another client has
+     * changed them in between. Keys are scoped to the SKU. Use a new key for each change, and after a 409 error.
+     *
+     * **Replays.** A replay shows the current state of the SKU.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
      *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version. Operations that do not list this header do not check it.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
      * @param mixed ...$changes The policy fields to change, named as in putSku. Null resets a field to its default.
      * @return SKU | SKUVersion
      */
     public function patchSku(
         string $sku,
         ?string $if_match = null,
+        ?string $key = null,
         mixed ...$changes,
     ): array {
-        return $this->send('PATCH', '/v1/skus/{sku}', compact('sku', 'if_match'), $changes, responseFields: ['sku', 'version']);
+        $key = self::keyOrNewKey($key);
+        return $this->send('PATCH', '/v1/skus/{sku}', compact('sku', 'if_match', 'key'), $changes, responseFields: ['sku', 'version']);
     }
 
     /**
      * Delete a SKU.
      *
-     * Deletes a SKU and discards its remaining stock. If another SKU lent units to this SKU through a move with
-     * `back_at`, the unsold units go back to that SKU. A SKU that you later create with the same name is unrelated to
-     * the deleted one. You cannot rename a SKU.
+     * Deletes a SKU and discards its remaining stock. If the SKU has a temporary allocation in `borrowed`, the unsold
+     * units go back to its source. A SKU that you later create with the same name is unrelated to the deleted one. You
+     * cannot rename a SKU.
      *
      * All of these conditions must hold:
      *
@@ -1311,20 +1318,25 @@ class Stockade extends Client
      * succeeds. The response then lists those shards in `pending_shards`, and has no `effective_at`. Those shards apply
      * the change as soon as they are reachable.
      *
-     * **Idempotency.** Resuming a SKU that is not paused returns 200. This operation ignores an idempotency key and
-     * `If-Match`, so a retry resumes the SKU again if another client has paused it in between. To prevent that, use
-     * `POST /v1/bulk` with a key.
+     * **Idempotency.** Resuming a SKU that is not paused returns 200. An `Idempotency-Key` is optional. A retry with
+     * the same key changes nothing, and succeeds even if `If-Match` no longer matches. Without a key or `If-Match`, a
+     * retry resumes the SKU again if another client has paused it in between. Keys are scoped to the SKU.
+     *
+     * **Replays.** A replay shows the current state of the SKU, which can be paused again.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
      *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
+     * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
+     *     matches any version. Operations that do not list this header do not check it.
      * @return SKU | SKUVersion
      */
     public function resume(
         string $sku,
         ?string $key = null,
+        ?string $if_match = null,
     ): array {
         $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/skus/{sku}/resume', \get_defined_vars(), responseFields: ['sku', 'version']);
@@ -1387,9 +1399,8 @@ class Stockade extends Client
      * counted the SKU since then, Stockade assumes that the count already included the difference. The adjustment then
      * changes only the book inventory (`booked`), and leaves `on_hand` as it is.
      *
-     * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
-     * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can
-     * fix the cause and retry with the same key.
+     * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the SKU, and are kept for the return window
+     * (60 days by default). After a rejection, you can fix the cause and retry with the same key.
      *
      * **Replays.** A replay shows the current state of the SKU.
      *
@@ -1498,24 +1509,13 @@ class Stockade extends Client
     /**
      * Move units to another SKU.
      *
-     * Moves available units from this SKU to `to_sku`, for example to give a sales channel its own stock. Both SKUs
-     * must exist.
+     * Moves available units from this SKU to `to_sku`, whose stock is counted separately, for example to another
+     * location. Both SKUs must exist. An inventory count of the source SKU must not include the moved units.
      *
-     * Set `back_at` to make the move a temporary allocation. At `back_at`, the target SKU gives back its unsold units,
-     * but no more than `quantity`:
+     * To share one shelf between sales channels, or to set units aside for a presale, use a quota instead.
+     * `docs/selling/quotas.md` describes quotas.
      *
-     * - Available units go back immediately.
-     * - Reserved units go back if their reservation is canceled or expires. However, a restock of the target SKU after
-     *   `back_at` ends the allocation, so that Stockade never takes the target's own stock. For example, 2 units are
-     *   reserved at `back_at`, and the target then receives 10 units. If the reservation now expires, the target keeps
-     *   all 12 units.
-     * - Sold units do not go back.
-     *
-     * The target SKU lists its temporary allocations in `borrowed`. A SKU can have up to 100 temporary allocations. A
-     * move that would exceed this limit fails with `invalid-request`.
-     *
-     * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry moves the units a second time. Keys
-     * are scoped to the source SKU.
+     * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the source SKU.
      *
      * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
      * under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
@@ -1529,8 +1529,7 @@ class Stockade extends Client
      *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string $to_sku The SKU that receives the units. It must exist and differ from the source SKU.
      * @param int $quantity The number of units to move.
-     * @param string|null $back_at When unsold units return to the source SKU. The time must be in the future, and is
-     *     rounded up to a whole second. By default, the move is permanent.
+     * @param null $unused It keeps the position of the next argument.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @return SKU | SKUVersion
@@ -1539,9 +1538,12 @@ class Stockade extends Client
         string $sku,
         string $to_sku,
         int $quantity,
-        ?string $back_at = null,
+        mixed $unused = null,
         ?string $key = null,
     ): array {
+        if ($unused !== null) {
+            throw new \InvalidArgumentException('invalid argument 4: units cannot move back at a set time, so pass null, and see docs/selling/quotas.md');
+        }
         $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/skus/{sku}/move', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
@@ -1721,20 +1723,24 @@ class Stockade extends Client
      * Stockade cancels the entry instead. If the entry was created before a cluster split, Stockade can cancel it at
      * its turn even within the limit. The buyer can then join again.
      *
-     * **Idempotency.** This operation does not use an idempotency key. Retry with care, because each request resets the
-     * usage to zero. A retry therefore also clears any usage since the first request.
+     * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry also resets any usage since the first
+     * request. Keys are scoped to the SKU and the buyer.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
      *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string $buyer The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for
      *     example a slash as `%2F`.
+     * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
+     *     key, the client generates one for its own retries.
      * @return void
      */
     public function resetBuyer(
         string $sku,
         string $buyer,
+        ?string $key = null,
     ): void {
+        $key = self::keyOrNewKey($key);
         $this->send('DELETE', '/v1/skus/{sku}/buyers/{buyer}', \get_defined_vars(), responseFields: null);
     }
 
@@ -1749,8 +1755,8 @@ class Stockade extends Client
      * The response normally has `effective_at`. If a shard is still applying a new limit or another policy change when
      * the timeout ends, the response lists that shard in `pending_shards` instead.
      *
-     * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry also resets any usage since the first
-     * request. After a 504 error, some shards may not have applied the reset. Retry with the same key to complete it.
+     * **Idempotency.** An `Idempotency-Key` is required. After a 504 error, some shards may not have applied the reset.
+     * Retry with the same key to complete it.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
@@ -1778,9 +1784,8 @@ class Stockade extends Client
      * ends, the response lists that shard in `pending_shards` instead. Its entries receive no offer, but have the
      * status `waiting` until the shard is reachable.
      *
-     * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry also cancels the entries that were
-     * created since the first request. After a 504 error, some entries may remain. Retry with the same key to cancel
-     * them.
+     * **Idempotency.** An `Idempotency-Key` is required. After a 504 error, some entries may remain. Retry with the
+     * same key to cancel them.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
