@@ -512,8 +512,11 @@ export interface EventData {
    * the normal case, and does not mean that anything is overdue.
    */
   receipt?: Record<string, unknown>
-  /** The SKU after the change. Present for events whose type starts with `sku.`. */
-  sku?: SKUSummary
+  /**
+   * The SKU after the change. Present for events whose type starts with `sku.`. In `sku.shipped_by_time`, this object
+   * has only the name.
+   */
+  sku?: SKUSummary | NamedSKU
   /** For `buyer.erased`, the buyer to erase from your own systems. One erasure can emit several events. */
   buyer_id?: string
   /**
@@ -752,6 +755,12 @@ export interface Line {
   sku: string
   /** The number of units. A line with quantity 0 is ignored. */
   quantity: number
+}
+
+/** The name of a SKU, without its state. */
+export interface NamedSKU {
+  /** The name of the SKU. */
+  sku: string
 }
 
 /** An entry in the audit log. */

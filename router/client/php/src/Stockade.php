@@ -37,7 +37,7 @@ namespace Stockade;
  * @phpstan-type CountedSKU array{sku: string, version: int, on_hand: int, booked: int, short: int}
  * @phpstan-type ErasedBuyer array{erased: int, silent: list<string>}
  * @phpstan-type Event array{cursor?: string, id?: string, type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.shipped_by_time' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present', timestamp?: string, data?: EventData, truncated?: bool, behind_since?: string, stalled?: bool}
- * @phpstan-type EventData array{reservation?: Reservation | LateReturn, receipt?: array<string, mixed>, sku?: SKUSummary, buyer_id?: string, change?: int, left?: int, reference?: string, sold_before?: string, from_receipt?: bool}
+ * @phpstan-type EventData array{reservation?: Reservation | LateReturn, receipt?: array<string, mixed>, sku?: SKUSummary | NamedSKU, buyer_id?: string, change?: int, left?: int, reference?: string, sold_before?: string, from_receipt?: bool}
  * @phpstan-type FieldError array{pointer?: string, column?: string, header?: string, parameter?: string, detail: string, hint?: Hint}
  * @phpstan-type GoesOnSale array{skus: int, units: int, examples: list<UnitsOnSale>}
  * @phpstan-type HeldLine array{sku: string, quantity: int}
@@ -52,6 +52,7 @@ namespace Stockade;
  * @phpstan-type LastCount array{sku: string, counted_at: string}
  * @phpstan-type LateReturn array{id: string, status: 'confirmed', lines: list<HeldLine>, shipped?: list<HeldLine>, returned?: list<HeldLine>, warning?: string}
  * @phpstan-type Line array{sku: string, quantity: int}
+ * @phpstan-type NamedSKU array{sku: string}
  * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool, replayed?: bool, sku_uncertain?: bool}
  * @phpstan-type Notes array{data: list<Note>, next_cursor: string | null, silent: list<string>}
  * @phpstan-type Period array{since: string, until: string}
