@@ -62,9 +62,9 @@ const (
 	EventAdjusted EventType = "sku.adjusted"
 	// EventSKUShipped reports that sold units left the warehouse, or that shipped units came back.
 	EventSKUShipped EventType = "sku.shipped"
-	// EventSKUShippedByTime reports that a shard has marked the units of a SKU that were sold before
-	// [EventData.SoldBefore] as shipped. The affected reservations have no events of their own.
-	EventSKUShippedByTime EventType = "sku.shipped_by_time"
+	// EventShippedByTime reports that a shard has applied the [ShipmentByTime] in [EventData.Shipment]. The affected
+	// reservations have no events of their own.
+	EventShippedByTime EventType = "shipment.by_time"
 	// EventCounted reports an inventory count. Without a Reference, it can also reverse a stock movement that
 	// was reported late and that a count had already included.
 	EventCounted EventType = "sku.counted"
@@ -117,8 +117,7 @@ type EventData struct {
 	// Receipt is set for [EventReady], [EventExchanged], [EventShippedLate], [EventReturnedLate] and
 	// [EventShipmentCanceled].
 	Receipt *Receipt `json:"receipt,omitempty"`
-	// SKU is the SKU after the change. It is set for event types that start with "sku.". For
-	// [EventSKUShippedByTime], it has only the name.
+	// SKU is the SKU after the change. It is set for event types that start with "sku.".
 	SKU *SKUSummary `json:"sku,omitempty"`
 	// BuyerID is the buyer of an [EventBuyerErased]. Erase this buyer from your own systems too. One erasure can
 	// emit several events.
@@ -130,8 +129,8 @@ type EventData struct {
 	// Reference is the reference of a restock, the reason for an adjustment or inventory count, or the other SKU
 	// of a move.
 	Reference string `json:"reference,omitempty"`
-	// SoldBefore is the cutoff of an [EventSKUShippedByTime].
-	SoldBefore Time `json:"sold_before,omitzero"`
+	// Shipment is set for [EventShippedByTime].
+	Shipment *ShipmentByTime `json:"shipment,omitempty"`
 	// FromReceipt is set in an [EventReservation] for an order that is past the retention period. Reservation then has no
 	// BuyerID or Reference, and its ExpiresAt and EndedAt are the approximate time of the sale.
 	FromReceipt bool `json:"from_receipt,omitzero"`
@@ -155,4 +154,12 @@ type Receipt struct {
 	Backordered []Line `json:"backordered,omitempty"`
 	// ReadyAt is the time when the last backordered unit arrived.
 	ReadyAt Time `json:"ready_at,omitzero"`
+}
+
+// ShipmentByTime says that the units of a SKU that were sold before a cutoff count as shipped.
+type ShipmentByTime struct {
+	// SKU is the SKU that has shipped.
+	SKU string `json:"sku"`
+	// SoldBefore is the cutoff.
+	SoldBefore Time `json:"sold_before"`
 }

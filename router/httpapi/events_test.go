@@ -192,7 +192,9 @@ func TestShipmentByTimeHasEventWithCutoff(t *testing.T) {
 	after, cutoff := h.currentEventCursor(), h.fromNow(0)
 	h.do("POST", "/v1/skus/mug/ship", `{"sold_before":"`+cutoff+`"}`).wantStatus(http.StatusOK)
 	isWanted := func(e api.Event) bool {
-		return e.Type == api.EventSKUShippedByTime && e.Data.SKU.SKU == "mug" && e.Data.SoldBefore.String() == cutoff
+		// Consumers copy data.sku as the state of the SKU, which this event does not have.
+		return e.Type == api.EventShippedByTime && e.Data.SKU == nil &&
+			e.Data.Shipment.SKU == "mug" && e.Data.Shipment.SoldBefore.String() == cutoff
 	}
 	if got := h.eventsAfter(after); !slices.ContainsFunc(got, isWanted) {
 		t.Errorf("got the events %+v, want a shipment by time of mug with the cutoff %s", got, cutoff)

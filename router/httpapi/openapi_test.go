@@ -473,6 +473,7 @@ func TestOpenAPIHasEveryField(t *testing.T) {
 		"CountsAnswer": api.CountsAnswer{}, "CountResult": api.CountResult{}, "CountedSKU": api.CountedSKU{}, "Action": api.Action{}, "ActionsRequest": api.ActionsRequest{},
 		"Reservation": api.Reservation{}, "LateReturn": api.LateReturn{}, "Buyer": api.Buyer{}, "BatchResult": api.BatchResult{}, "BatchAnswer": api.BatchAnswer{}, "Availability": api.Availability{},
 		"PutSKURequest": api.PutSKURequest{}, "PatchSKURequest": api.PatchSKURequest{}, "SKU": api.SKU{}, "SKUVersion": api.SKUVersion{}, "Bucket": api.Bucket{},
+		"ShipmentByTime": api.ShipmentByTime{}, "UpgradeWait": api.UpgradeWait{},
 		"SKUSummary": api.SKUSummary{}, "SKUPage": api.SKUPage{}, "RestockRequest": api.RestockRequest{}, "AdjustRequest": api.AdjustRequest{},
 		"Audit": api.Audit{}, "AuditShard": api.AuditShard{}, "Cluster": api.Cluster{}, "Node": api.Node{}, "Shard": api.Shard{},
 		"Readiness": api.Readiness{}, "ShardReadiness": api.ShardReadiness{}, "FieldError": api.FieldError{}, "Shortage": api.Shortage{}, "AvailabilityRequest": api.AvailabilityRequest{}, "AvailabilityList": api.AvailabilityList{}, "AvailabilityPage": api.AvailabilityPage{}, "Problem": api.Problem{},

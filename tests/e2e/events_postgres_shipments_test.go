@@ -10,7 +10,7 @@ import (
 const shippedUnitsQuery = `SELECT concat_ws(' ', reservation, sku, quantity, shipped, unshipped) FROM stockade_lines`
 
 func shipmentByTimeEvent(sku string, soldBefore api.Time) api.Event {
-	return api.Event{Type: api.EventSKUShippedByTime, Data: api.EventData{SKU: &api.SKUSummary{SKU: sku}, SoldBefore: soldBefore}}
+	return api.Event{Type: api.EventShippedByTime, Data: api.EventData{Shipment: &api.ShipmentByTime{SKU: sku, SoldBefore: soldBefore}}}
 }
 
 // unshippedOrder returns a sale of three units, none of which has shipped.

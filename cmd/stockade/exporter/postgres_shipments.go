@@ -48,10 +48,9 @@ type cutoffs map[string]time.Time
 // coveredOrders contains the SKUs that a shipment by time may have covered, by reservation.
 type coveredOrders map[string][]string
 
-func isShipmentByTime(e api.Event) bool { return e.Type == api.EventSKUShippedByTime }
+func isShipmentByTime(e api.Event) bool { return e.Type == api.EventShippedByTime }
 
-// splitShipmentsByTime returns the latest cutoff of each SKU, and all other events. A shipment by time must not reach
-// stockade_skus or stockade_movements, because its event has only the name of the SKU.
+// splitShipmentsByTime returns the latest cutoff of each SKU, and all other events.
 func splitShipmentsByTime(events []api.Event) (cutoffs, []api.Event) {
 	if !slices.ContainsFunc(events, isShipmentByTime) {
 		return nil, events
@@ -63,8 +62,9 @@ func splitShipmentsByTime(events []api.Event) (cutoffs, []api.Event) {
 			others = append(others, e)
 			continue
 		}
-		if cutoff := e.Data.SoldBefore.Time().Add(saleTimeRounding); cutoff.After(latest[e.Data.SKU.SKU]) {
-			latest[e.Data.SKU.SKU] = cutoff
+		shipment := e.Data.Shipment
+		if cutoff := shipment.SoldBefore.Time().Add(saleTimeRounding); cutoff.After(latest[shipment.SKU]) {
+			latest[shipment.SKU] = cutoff
 		}
 	}
 	return latest, others

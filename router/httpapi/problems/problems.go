@@ -185,7 +185,7 @@ var nonRejectionDefinitions = []definition{
 		Title: "Events no longer retained",
 		What:  "Some events after this cursor are no longer retained, because the event history has reached its age or size limit. This error also occurs if the cursor is from another cluster or from before a restore.",
 		Done:  "No events were returned.",
-		Do:    "Restart the stream with the error's recovery_cursor as after. It sends the events that are still retained, a snapshot of the current state, and then new events. If the error has no recovery_cursor, use after=0, which starts with the snapshot.",
+		Do:    "Restart the stream with the error's recovery_cursor as after. It sends the events that are still retained, a snapshot of the current state, and then new events.",
 	}},
 	{Explanation: api.Explanation{
 		Code: MethodNotAllowed, Status: http.StatusMethodNotAllowed,

@@ -129,8 +129,6 @@ func (c *collector) addEvent(origin Origin, id EventID, e *api.Event) error {
 		return c.addUnpaidEvent(origin, id, e)
 	case api.EventExchanged, api.EventShippedLate, api.EventReturnedLate, api.EventShipmentCanceled:
 		return c.addReceiptEvent(origin, id, e)
-	case api.EventSKUShippedByTime:
-		return nil // Every shard emits this event, but only the events of the anchor shard state the SKU's stock.
 	}
 	if strings.HasPrefix(string(e.Type), "sku.") {
 		return c.addSKUEvent(origin, id, e)

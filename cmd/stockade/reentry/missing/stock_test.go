@@ -56,7 +56,7 @@ b:1 total hat 1`},
 }
 
 func TestShipmentByTimeIsListedOnlyAsItsLoss(t *testing.T) {
-	byTime := event(12, "sku.shipped_by_time", `"sku":{"sku":"tee"},"sold_before":"2027-01-01T00:00:00.000Z"`)
+	byTime := event(12, "shipment.by_time", `"shipment":{"sku":"tee","sold_before":"2027-01-01T00:00:00.000Z"}`)
 	newFixture(t).expectResults(t, map[string]readCase{
 		"without units": {[]string{lastEventInBackup + byTime}, ""},
 		"with units": {[]string{teeEvent(11, "shipped", -2, 97) + byTime}, `
