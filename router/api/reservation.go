@@ -136,8 +136,8 @@ type Reservation struct {
 	// Place is the position on the waitlist, where 1 is next. It is set only when you create or get a single
 	// waitlist entry.
 	Place int64 `json:"place,omitzero"`
-	// Revision increases with every change, and is 2 after the first change. It is zero for a reservation that
-	// was never changed, whose revision is 1.
+	// Revision increases with every change, and is 2 after the first change. A reservation that was never changed
+	// has revision 1. The API omits that value, and the Go client fills it in for an open reservation, except in events.
 	Revision int64 `json:"revision,omitzero"`
 	// Shipped lists the units that have been shipped so far.
 	Shipped []Line `json:"shipped,omitempty"`

@@ -461,8 +461,8 @@ export interface ErasedBuyer {
 }
 
 /**
- * A change to a reservation, a SKU or a buyer. In the event stream, an object without a `type` is a checkpoint, which
- * only reports the stream's position.
+ * A change to a reservation, a SKU or a buyer, or a shipment by time. In the event stream, an object without a `type`
+ * is a checkpoint, which only reports the stream's position.
  */
 export interface Event {
   /**
@@ -479,7 +479,7 @@ export interface Event {
    * The type of the event. `reservation.present` and `sku.present` are not changes. They report the current state to
    * readers that start with `after=0`.
    */
-  type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.shipped_by_time' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present'
+  type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'shipment.by_time' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present'
   /** When the change took place. */
   timestamp?: string
   /** The reservation, SKU or buyer that the event is about. */
@@ -512,11 +512,8 @@ export interface EventData {
    * the normal case, and does not mean that anything is overdue.
    */
   receipt?: Record<string, unknown>
-  /**
-   * The SKU after the change. Present for events whose type starts with `sku.`. In `sku.shipped_by_time`, this object
-   * has only the name.
-   */
-  sku?: SKUSummary | NamedSKU
+  /** The SKU after the change. Present for events whose type starts with `sku.`. */
+  sku?: SKUSummary
   /** For `buyer.erased`, the buyer to erase from your own systems. One erasure can emit several events. */
   buyer_id?: string
   /**
@@ -532,10 +529,10 @@ export interface EventData {
   /** The `reference` of a restock, the `reason` of an adjustment or inventory count, or the other SKU of a move. */
   reference?: string
   /**
-   * For `sku.shipped_by_time`, the cutoff of the shipment. Each shard emits its own event. Read the SKU's earlier
-   * orders again to learn which of their units have shipped.
+   * For `shipment.by_time`, the SKU and the cutoff. Each shard emits its own event. Read the SKU's earlier orders again
+   * to learn which of their units have shipped.
    */
-  sold_before?: string
+  shipment?: ShipmentByTime
   /**
    * Marks a `reservation.present` event for an order that is past the retention period. Its `reservation` has no
    * `buyer_id` or `reference`, and its `expires_at` and `ended_at` are the approximate time of the sale. Only a stream
@@ -755,12 +752,6 @@ export interface Line {
   sku: string
   /** The number of units. A line with quantity 0 is ignored. */
   quantity: number
-}
-
-/** The name of a SKU, without its state. */
-export interface NamedSKU {
-  /** The name of the SKU. */
-  sku: string
 }
 
 /** An entry in the audit log. */
@@ -1496,6 +1487,14 @@ export interface ShardReadiness {
   missing?: string
   /** When the shard stopped being ready. */
   since?: string
+}
+
+/** A shipment by time that a shard has applied. */
+export interface ShipmentByTime {
+  /** The SKU that has shipped. */
+  sku: string
+  /** The cutoff. Units that were sold before this time count as shipped. */
+  sold_before: string
 }
 
 /**
@@ -2584,8 +2583,8 @@ export type TypedEvent =
   | Told<Exclude<Extract<EventType, `reservation.${string}`>, OfReceipt | 'reservation.returned_late'>, { reservation: Reservation }>
   | Told<'reservation.returned_late', { reservation: LateReturn }>
   | Told<OfReceipt, Required<Pick<EventData, 'receipt'>>>
-  | Told<Exclude<Extract<EventType, `sku.${string}`>, 'sku.shipped_by_time'>, { sku: SKUSummary }>
-  | Told<'sku.shipped_by_time', { sku: SKUSummary; sold_before: string }>
+  | Told<Extract<EventType, `sku.${string}`>, { sku: SKUSummary }>
+  | Told<'shipment.by_time', { shipment: ShipmentByTime }>
   | Told<'buyer.erased', { buyer_id: string }>
 
 /**
@@ -3232,8 +3231,8 @@ export class Stockade {
    * in-stock lines, unless all of its backordered units of every SKU arrived before `sold_before`. The reservation's
    * `ready_at` is the time when the last unit arrived.
    *
-   * The operation emits `sku.shipped` and `sku.shipped_by_time` events, but no events for the individual reservations.
-   * To undo it, cancel the shipment of each order.
+   * The operation emits `sku.shipped` and `shipment.by_time` events, but no events for the individual reservations. To
+   * undo it, cancel the shipment of each order.
    *
    * **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
    * `sold_before` is a new request. No key is needed if `sold_before` is in the past.
@@ -3251,8 +3250,8 @@ export class Stockade {
    * in-stock lines, unless all of its backordered units of every SKU arrived before `sold_before`. The reservation's
    * `ready_at` is the time when the last unit arrived.
    *
-   * The operation emits `sku.shipped` and `sku.shipped_by_time` events, but no events for the individual reservations.
-   * To undo it, cancel the shipment of each order.
+   * The operation emits `sku.shipped` and `shipment.by_time` events, but no events for the individual reservations. To
+   * undo it, cancel the shipment of each order.
    *
    * **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
    * `sold_before` is a new request. No key is needed if `sold_before` is in the past.

@@ -36,8 +36,8 @@ namespace Stockade;
  * @phpstan-type CountItem array{sku: string, idempotency_key?: string, counted: int, counted_at?: string, booked?: int, reason?: string}
  * @phpstan-type CountedSKU array{sku: string, version: int, on_hand: int, booked: int, short: int}
  * @phpstan-type ErasedBuyer array{erased: int, silent: list<string>}
- * @phpstan-type Event array{cursor?: string, id?: string, type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'sku.shipped_by_time' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present', timestamp?: string, data?: EventData, truncated?: bool, behind_since?: string, stalled?: bool}
- * @phpstan-type EventData array{reservation?: Reservation | LateReturn, receipt?: array<string, mixed>, sku?: SKUSummary | NamedSKU, buyer_id?: string, change?: int, left?: int, reference?: string, sold_before?: string, from_receipt?: bool}
+ * @phpstan-type Event array{cursor?: string, id?: string, type?: 'reservation.reserved' | 'reservation.confirmed' | 'reservation.canceled' | 'reservation.expired' | 'reservation.extended' | 'reservation.changed' | 'reservation.returned' | 'reservation.returned_late' | 'reservation.shipped' | 'reservation.shipped_late' | 'reservation.shipment_canceled' | 'reservation.ready' | 'reservation.exchanged' | 'reservation.waiting' | 'reservation.offered' | 'reservation.unlisted' | 'reservation.present' | 'buyer.erased' | 'sku.created' | 'sku.changed' | 'sku.restocked' | 'sku.adjusted' | 'sku.shipped' | 'shipment.by_time' | 'sku.counted' | 'sku.deleted' | 'sku.low' | 'sku.sold_out' | 'sku.back' | 'sku.moved' | 'sku.present', timestamp?: string, data?: EventData, truncated?: bool, behind_since?: string, stalled?: bool}
+ * @phpstan-type EventData array{reservation?: Reservation | LateReturn, receipt?: array<string, mixed>, sku?: SKUSummary, buyer_id?: string, change?: int, left?: int, reference?: string, shipment?: ShipmentByTime, from_receipt?: bool}
  * @phpstan-type FieldError array{pointer?: string, column?: string, header?: string, parameter?: string, detail: string, hint?: Hint}
  * @phpstan-type GoesOnSale array{skus: int, units: int, examples: list<UnitsOnSale>}
  * @phpstan-type HeldLine array{sku: string, quantity: int}
@@ -52,7 +52,6 @@ namespace Stockade;
  * @phpstan-type LastCount array{sku: string, counted_at: string}
  * @phpstan-type LateReturn array{id: string, status: 'confirmed', lines: list<HeldLine>, shipped?: list<HeldLine>, returned?: list<HeldLine>, warning?: string}
  * @phpstan-type Line array{sku: string, quantity: int}
- * @phpstan-type NamedSKU array{sku: string}
  * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool, replayed?: bool, sku_uncertain?: bool}
  * @phpstan-type Notes array{data: list<Note>, next_cursor: string | null, silent: list<string>}
  * @phpstan-type Period array{since: string, until: string}
@@ -73,6 +72,7 @@ namespace Stockade;
  * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>, warning?: string}
  * @phpstan-type SalesPage array{since: string, until: string, data: list<SKUSale>, next_cursor: string | null, silent: list<string>, gaps?: list<Period>}
  * @phpstan-type ShardReadiness array{shard: int, ready: bool, missing?: string, since?: string}
+ * @phpstan-type ShipmentByTime array{sku: string, sold_before: string}
  * @phpstan-type ShipmentReport array{skus: int, total: StockAfterShipment, examples: list<StockAfterShipment>}
  * @phpstan-type Shortage array{sku: string, requested: int, available: int}
  * @phpstan-type StockAfterShipment array{sku?: string, shipped: int, on_hand: int, committed: int, available: int}
@@ -762,8 +762,8 @@ class Stockade extends Client
      * its in-stock lines, unless all of its backordered units of every SKU arrived before `sold_before`. The
      * reservation's `ready_at` is the time when the last unit arrived.
      *
-     * The operation emits `sku.shipped` and `sku.shipped_by_time` events, but no events for the individual
-     * reservations. To undo it, cancel the shipment of each order.
+     * The operation emits `sku.shipped` and `shipment.by_time` events, but no events for the individual reservations.
+     * To undo it, cancel the shipment of each order.
      *
      * **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
      * `sold_before` is a new request. No key is needed if `sold_before` is in the past.
