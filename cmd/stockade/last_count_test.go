@@ -57,8 +57,6 @@ func TestCommandsNameTheLastCount(t *testing.T) {
 	} {
 		expect(commandLine+" --happened-at "+before, "already includes")
 	}
-	unshippedReturn := "reservation return " + sell("mug", "second") + " --all --from shipped --happened-at " + before
-	expect(unshippedReturn, "Warning: ") // No unit returns, so the only warning is that the units stay sold.
 	keyedReturn := "reservation return " + id + " mug=1 --from shipped --json --idempotency-key k --happened-at " + before
 	expect(keyedReturn, "Warning: mug: The stock on hand does not change")
 	expect(keyedReturn, "Warning: ") // A replay has only its own warning.

@@ -114,7 +114,8 @@ repeat the command with the same --idempotency-key.
 
 With --restock-sku, the shipped units of one line go into the stock of another SKU,
 such as another location. This requires --happened-at. Pass the same time in a retry.`,
-		Example: `  stockade reservation return "$id" lamp=1 --from shipped --disposition write_off
+		Example: `  stockade reservation return "$id" lamp=1 --from shipped \
+    --disposition write_off
   stockade reservation return "$id" --all --from unshipped
   stockade reservation return "$id" hat:leeds=1 --restock-sku hat:york \
     --happened-at 2026-11-30T09:00:00+01:00`,
