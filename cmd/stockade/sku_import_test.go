@@ -53,7 +53,7 @@ func TestImportUploadsFile(t *testing.T) {
 					c.upload(w)
 				default:
 					exists := problems.New("sku-exists", "It exists.")
-					_ = json.NewEncoder(w).Encode(api.ImportResult{SKU: "mug", Before: 7, Problem: exists})
+					_ = json.NewEncoder(w).Encode(api.ImportResult{SKU: "mug", Outcome: api.ImportRefused, Before: 7, Problem: exists})
 				}
 			}))
 			defer node.Close()
