@@ -35,7 +35,7 @@ export const POLICY_FIELDS = [
     scope: "",
     label: "Require a buyer ID",
     inputLabel: "Require a buyer ID",
-    hint: "",
+    hint: "A per-buyer limit always requires one.",
   },
   {
     name: "limit_group",
