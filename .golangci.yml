@@ -178,6 +178,9 @@ linters:
       - path: ^cmd/
         linters: [revive]
         text: ^exported  # The program's packages have no outside users.
+      - path: ^(raftfsm/format/formattest|tests/harness)/
+        linters: [forbidigo]
+        text: format\.Version  # These helpers of tests write the data of a release.
       - path: shard/storage/snapshots/store\.go
         linters: [revive]
         text: ^argument-limit  # raft.SnapshotStore defines the signature.

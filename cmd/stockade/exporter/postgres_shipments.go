@@ -86,7 +86,7 @@ func (p *Postgres) rereadShippedOrders(ctx context.Context, shipped cutoffs, eve
 	pending := make(coveredOrders)
 	for i := range events {
 		id := reservationID(&events[i])
-		if skus := append(stored[id], shipped.coveredSKUs(&events[i])...); len(skus) > 0 {
+		if skus := slices.Concat(stored[id], shipped.coveredSKUs(&events[i])); len(skus) > 0 {
 			pending[id] = append(pending[id], skus...)
 		}
 		delete(stored, id)

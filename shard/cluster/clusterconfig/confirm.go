@@ -88,7 +88,8 @@ func (m *Manager) confirmWithPeer(ctx context.Context, cluster string, p Peer) e
 // release only reads. A missing or invalid configuration proves nothing, and causes no error.
 func checkPeerCluster(cluster string, id shardrpc.NodeID, resp *response) error {
 	c := resp.Cluster
-	if c == nil || resp.ID != id || c.validate("its cluster configuration") != nil {
+	isValid := c != nil && resp.ID == id && c.validate("its cluster configuration") == nil
+	if !isValid {
 		return nil
 	}
 	if c.ID != cluster {
