@@ -100,9 +100,10 @@ const largeCartScript = `
 9 POST /v1/reservations/<id:3>/cancel-shipment {"happened_at":"<time:9>","lines":[{"sku":"ALL","quantity":1}]}
 + 8 POST /v1/reservations/<id:3>/ship {"lines":[{"sku":"ALL","quantity":3}]}
 10 POST /v1/reservations/<id:3>/return {"from":"shipped","happened_at":"<time:10>","lines":[{"sku":"SOME","quantity":1,"restock_sku":"cap"}]}
-11 POST /v1/reservations/<id:3>/return
+11 POST /v1/reservations/<id:3>/return {"from":"unshipped"}
+12 POST /v1/reservations/<id:3>/return {"from":"shipped"}
 + 3 POST /v1/reservations {"buyer_id":"ann","lines":[{"sku":"ALL","quantity":2}]}
-12 POST /v1/reservations {"buyer_id":"bob","lines":[{"sku":"ALL","quantity":7}]}
+13 POST /v1/reservations {"buyer_id":"bob","lines":[{"sku":"ALL","quantity":7}]}
 `
 
 // TestDifferentialLargeCarts compares one and several shards throughout the life of a large cart. The sizes lie around

@@ -3,6 +3,7 @@ package clustersim
 import (
 	"encoding/json"
 	"fmt"
+	"hash/crc32"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -99,6 +100,9 @@ func (s *outageShop) send(r shopRequest, timeout time.Duration) string {
 	if r.body != "" {
 		request.Method = http.MethodPost
 		request.Header.Set("Content-Type", "application/json")
+	}
+	if r.path == "/v1/waitlist" {
+		request.Header.Set("Idempotency-Key", fmt.Sprint("join-", crc32.ChecksumIEEE([]byte(r.body))))
 	}
 	request.Header.Set("X-Timeout-Ms", fmt.Sprint(timeout.Milliseconds()))
 	w := httptest.NewRecorder()
