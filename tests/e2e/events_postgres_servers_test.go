@@ -64,6 +64,9 @@ func checkLatin1Database(t *testing.T, db *postgres) {
 	if skus := queryValue[string](t, db.urlFor("postgres", "old"), `SELECT string_agg(sku, ' ' ORDER BY sku) FROM stockade_skus JOIN stockade_lines USING (sku)`); skus != "KO<U+0141>O-2 KO<U+015A>O-2" {
 		t.Errorf("the SKUs are %q, want both with escaped code points", skus)
 	}
+	if _, err := s.Write(t.Context(), []api.Event{shipmentByTimeEvent("茶", 1000)}, "c4"); err != nil {
+		t.Errorf("a shipment by time returned %v, want success", err)
+	}
 }
 
 // checkRestrictedRole writes to existing tables with a role that cannot create any.

@@ -359,6 +359,9 @@ func (p *Postgres) escapeSKUs(d *api.EventData) {
 		escape(&d.SKU.SKU)
 		escape(&d.SKU.LimitGroup)
 	}
+	if d.Shipment != nil {
+		escape(&d.Shipment.SKU)
+	}
 }
 
 // escapedCharPattern matches a code point that escapeSKUs has written.
