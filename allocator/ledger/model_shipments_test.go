@@ -244,7 +244,7 @@ func (m *model) ship(c *allocator.Ship, got allocator.Result) allocator.Result {
 	case m.format5Since == 0 && m.returnWindowExpired(h, got):
 		return show(allocator.Result{Code: allocator.CodeReturnPeriodOver})
 	}
-	if order := h.asRead(); m.usesRules12() && len(c.Lines)+len(order.Shipped)+len(order.Unshipped) == 0 {
+	if order := h.asRead(); m.usesRules12() && len(order.Shipped)+len(order.Unshipped) == 0 {
 		return show(allocator.Result{Code: allocator.CodeReservationCanceled})
 	}
 	if l, lacks := h.firstBackorderedLine(); lacks && len(c.Lines) == 0 {

@@ -49,7 +49,7 @@ func (s *State) ship(cmd *allocator.Ship) (final bool) {
 // already counts as shipped because of the shipment cutoff. If the request is invalid, it sets a rejection and
 // returns false.
 func (s *State) selectShippedUnits(sale *loadedSale, requested []allocator.Line) bool {
-	if len(requested) == 0 && s.usesRules12() && sale.isCanceled() { // Its units may have been sold again.
+	if s.usesRules12() && sale.isCanceled() { // Its units may have been sold again.
 		s.result.Code = allocator.CodeReservationCanceled
 		return false
 	}

@@ -175,7 +175,7 @@ func (s *State) replacePolicy(bucketNo uint32, cmd *allocator.PutSKU) {
 }
 
 // setPausedIdempotently applies an allocator.SetPaused. A resume that changes nothing spends its key too, because its
-// retry would otherwise undo a later pause.
+// retry would otherwise undo a later pause. A rejection spends no key.
 func (s *State) setPausedIdempotently(cmd *allocator.SetPaused) error {
 	op := idempotentOp{kind: allocator.KindSetPaused, key: cmd.Key, fingerprint: cmd.Fingerprint, keyTime: cmd.KeyTime, sku: cmd.SKU}
 	return s.applyIdempotently(op, func() bool {
@@ -183,7 +183,7 @@ func (s *State) setPausedIdempotently(cmd *allocator.SetPaused) error {
 			return false
 		}
 		s.setPaused(cmd)
-		return s.finalizeUnlessTransferMayHelp(allocator.ClusterAvailable{})
+		return s.result.Code == allocator.CodeOK
 	})
 }
 

@@ -119,7 +119,7 @@ var rejectionDefinitions = []definition{
 			Status: http.StatusConflict,
 			Title:  "Reservation canceled",
 			What:   "The reservation was canceled, or all of its units were returned. The shipment of an order gets this error if the whole order was canceled before it shipped.",
-			Do:     "Create a new reservation if the buyer still wants the units.",
+			Do:     "Create a new reservation if the buyer still wants the units. For a shipment, do not send the goods. If they have left, recall them, or remove their units with an adjustment.",
 		},
 	},
 	{
