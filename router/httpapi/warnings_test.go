@@ -41,6 +41,17 @@ func TestWholeReturnWarnsIfUnitsStaySold(t *testing.T) {
 	h.wantWarning("a retry of the shipment", h.do("POST", order+"/ship", "").warning(), "")
 }
 
+func TestLateCancellationNamesUntrackedLines(t *testing.T) {
+	h := newHarness(t)
+	h.do("PUT", "/v1/skus/coupon", `{"tracked":false}`).wantStatus(http.StatusCreated)
+	var cart api.Reservation
+	h.do("POST", "/v1/reservations", `{"lines":[{"sku":"mug","quantity":2},{"sku":"coupon","quantity":1}]}`).wantStatus(http.StatusCreated).decode(&cart)
+	order := "/v1/reservations/" + cart.ID
+	h.do("POST", order+"/confirm", "").wantStatus(http.StatusOK)
+	h.do("POST", order+"/ship", `{"lines":[{"sku":"mug","quantity":1}]}`, "Idempotency-Key: parcel").wantStatus(http.StatusOK)
+	h.wantWarning("a late cancellation", h.do("POST", order+"/return", `{"from":"unshipped"}`).warning(), "Untracked lines, such as a coupon, stay sold")
+}
+
 // TestRefundWithLinesWorksInEitherOrder follows the manual's recipe, whose return can precede the report of its shipment.
 func TestRefundWithLinesWorksInEitherOrder(t *testing.T) {
 	for _, returnComesFirst := range []bool{false, true} {

@@ -44,8 +44,12 @@ func unitsStaySold(from api.ReturnFrom, order *allocator.Reservation) string {
 			"If the buyer has sent the rest back, record the shipment, and repeat the return with a new idempotency key. " +
 			"If the rest never left, return it as unshipped with a new key."
 	}
-	return subject + ", because this return takes only units that have not shipped. " +
+	warning := subject + ", because this return takes only units that have not shipped. " +
 		"When the shipped units come back, return them as shipped with a new idempotency key."
+	if len(order.Unshipped) > 0 {
+		warning += " Untracked lines, such as a coupon, stay sold with the shipped goods. To return them, list them in lines."
+	}
+	return warning
 }
 
 // HasShippedUnits reports whether any remaining unit of an order is recorded as shipped.
