@@ -78,6 +78,18 @@ func TestBatchRejectsContradictoryCounts(t *testing.T) {
 	}
 }
 
+func TestBatchRejectsCountsWithDifferentBookInventories(t *testing.T) {
+	h := newHarness(t)
+	var answer api.CountsAnswer
+	body := `{"counts":[{"sku":"mug","counted":7,"booked":10,"idempotency_key":"a"},{"sku":"mug","counted":3,"booked":9,"idempotency_key":"b"}]}`
+	h.do("POST", "/v1/counts/batch", body).wantStatus(http.StatusOK).decode(&answer)
+	for i, got := range answer.Results {
+		if got.Status != http.StatusBadRequest {
+			t.Errorf("count %d returned %+v, want status 400", i, got)
+		}
+	}
+}
+
 func TestClosedSaleNamesItsTime(t *testing.T) {
 	h := newHarness(t)
 	end, start := h.fromNow(-time.Hour), h.fromNow(time.Hour)
