@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"time"
 
 	"stockade/allocator"
 	"stockade/shard/shardrpc"
@@ -16,8 +17,8 @@ func (e *Rejection) needsSaleWindow() bool {
 }
 
 // addSaleWindowAsync sets SaleEndedAt or SaleOpensAt of a rejection, and then calls done. It does not block. It sets neither if
-// the SKU cannot be read soon. The caller must hold a permit.
-func (r *stockOps) addSaleWindowAsync(rejection *Rejection, done func()) {
+// the SKU cannot be read well before the request's deadline. The caller must hold a permit.
+func (r *stockOps) addSaleWindowAsync(rejection *Rejection, deadline time.Time, done func()) {
 	if r.rejectViewIfShardDown(context.Background(), r.activeShardCount()) != nil {
 		done()
 		return
@@ -29,7 +30,7 @@ func (r *stockOps) addSaleWindowAsync(rejection *Rejection, done func()) {
 		return
 	}
 	asOf := r.logTime()
-	ctx, cancel := context.WithTimeout(context.Background(), r.defaultTimeout/4)
+	ctx, cancel := context.WithTimeout(context.Background(), min(r.defaultTimeout, time.Until(deadline))/4)
 	r.cutReads.readAsync(ctx, rejection.SKU, func(cut shardrpc.SKUReadResult, ok bool) {
 		cancel()
 		level, _ := r.levelFromBatch(cut, ok, asOf)
