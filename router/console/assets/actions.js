@@ -9,7 +9,7 @@ import {askToDelete} from './delete-dialog.js';
 import {importDelivery} from './delivery.js';
 import {PAUSE_DURING_DRAW, drawChange, drawField, isDrawing} from './draw.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
-import {usesFormat6} from './live.js';
+import {buyerRuleOfLimit} from './live.js';
 import {menu} from './menu.js';
 import {describeCountsSince, describeUntimedCounts, movementTimeQuestion} from './movement-time.js';
 import {confirmChange, isChecked, openingNotice} from './opening.js';
@@ -141,7 +141,7 @@ function restock(whole) {
   const key = newKey();
   let bulkTarget = target; // After an import, only the remaining SKUs get a bulk change.
   let confirmedLoss; // A retry is not checked again, because the first attempt may have removed the units.
-  const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one) && usesFormat6()}), ` ${ALLOW_SHORTFALL}`,
+  const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one)}), ` ${ALLOW_SHORTFALL}`,
     el('small.note', {}, 'The sale then stops, and the excess is recorded as a shortfall. Incoming stock covers the shortfall first.'));
   const waitlist = el('p.notice', {hidden: true});
   const showWaitlist = (sentence) => {
@@ -229,7 +229,7 @@ function limit(whole) {
       if (!most && !none) throw new Error('Enter a limit, or select “No limit”.');
       const scope = limitScopeChange(answer);
       // A SKU without a limit cannot be in a limit group.
-      const rules = none ? {max_per_buyer: null, limit_group: null} : {max_per_buyer: Number(most), ...scope.rules};
+      const rules = none ? {max_per_buyer: null, limit_group: null} : {max_per_buyer: Number(most), ...buyerRuleOfLimit(), ...scope.rules};
       return change(target, {rules}, none ? 'updated: per-buyer limit removed' : `limited to ${count(Number(most))} per buyer${scope.suffix}`);
     },
   });

@@ -1,7 +1,7 @@
 // @ts-check
 // The parts of an import that concern inventory counts: the questions what had shipped, and the explanation of a result
 // that differs from the file.
-import {PACKING_LIST_NOTE, shipmentQuestion, shipmentTable} from './shipments.js';
+import {shipmentQuestion, shipmentTable} from './shipments.js';
 import {count, el, soon, units} from './ui.js';
 
 /** @typedef {import('./shipments.js').ShipmentReport} ShipmentReport */
@@ -63,7 +63,7 @@ export function countShipments({name, introduction, legend, caption, options}, o
         question = shipmentQuestion(legend, onChange, options);
         element.replaceChildren(el('p', {}, introduction), question.element, result);
       }
-      const caution = report?.total.shipped ? [el('p', {}, el('b', {}, MARKING_IS_FINAL)), el('p.note', {}, PACKING_LIST_NOTE)] : [];
+      const caution = report?.total.shipped ? [el('p', {}, el('b', {}, MARKING_IS_FINAL))] : [];
       result.replaceChildren(...(report ? [shipmentTable(report, caption), ...caution] : []));
       element.classList.toggle('warning', !report);
       const answer = question.answer();

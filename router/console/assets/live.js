@@ -32,8 +32,8 @@ export function onNews(f) { changed = f; }
 
 export const stale = () => live.heard > 0 && performance.now() - live.heard > STALE;
 
-// usesFormat6 reports whether the cluster accepts untracked SKUs and negative stock.
-export const usesFormat6 = () => live.moment?.cluster.format >= 6;
+// buyerRuleOfLimit returns the policy fields with which a new per-buyer limit requires a buyer. From format 12 on, every limit does.
+export const buyerRuleOfLimit = () => (live.moment?.cluster.format < 12 ? {buyer_required: true} : {});
 
 // age is how long ago the SKU was counted, in milliseconds, if that is too long for figures of now; otherwise 0.
 export function age() {

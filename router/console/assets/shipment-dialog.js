@@ -1,7 +1,7 @@
 // @ts-check
 // The dialog that marks orders as shipped. It marks orders only after it has shown the resulting stock.
 import {describeCountsSince, movementTimeQuestion} from './movement-time.js';
-import {PACKING_LIST_NOTE, shipmentQuestion, shipmentTable} from './shipments.js';
+import {shipmentQuestion, shipmentTable} from './shipments.js';
 import {ask, el, json, when} from './ui.js';
 
 /** @typedef {{sold_before: string, happened_at?: string}} Shipment */
@@ -32,7 +32,7 @@ export function askWhatShipped(target, change) {
   let previewedShipment;
   let latestTurn = 0;
   const result = el('div', {role: 'status'});
-  const caution = el('div.caution', {hidden: true}, el('p.notice.warning', {}, CONSEQUENCES), el('p.note', {}, PACKING_LIST_NOTE));
+  const caution = el('div.caution', {hidden: true}, el('p.notice.warning', {}, CONSEQUENCES));
   const question = shipmentQuestion('What has left the warehouse?', preview);
   const time = movementTimeQuestion(TIME_WORDING, preview);
 

@@ -15,9 +15,6 @@ import {count, el, field, stamp, text, units, when} from './ui.js';
 const BEFORE_ANY_SALE = '2000-01-01T00:00:00Z';
 const HEADINGS = ['SKU', 'Marked as shipped', 'On hand', 'Sold, not shipped', 'Available'];
 
-export const PACKING_LIST_NOTE = 'Your other systems are not notified of each order, so a packing list from PostgreSQL will still show these orders as unshipped. ' +
-  'If you use such a list, ship each order with the CLI or the API instead.';
-
 /**
  * shipmentQuestion returns the question's fieldset, which normally has no preselected answer. "Everything" ends with the
  * second in which the question was asked, because staff have not packed an order that arrives later.

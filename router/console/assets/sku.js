@@ -108,6 +108,8 @@ function rules(name, sku) {
       if (!keys.has(change)) keys.set(change, newKey());
       const headers = {'If-Match': `"${sku.version}"`, 'Idempotency-Key': keys.get(change)};
       await json('PATCH', skuPath(name), {headers, body}).catch((error) => {
+        // The cluster would replay a rejection, even after its cause has gone.
+        if (error.problem?.status === 409) keys.delete(change);
         if (error.code !== 'precondition-failed') throw error;
         // Before format 12, a retry also conflicts with its own first attempt.
         if (error.followsTimeout) throw new Error('The request timed out, and the SKU has changed since. Click “Cancel”, and check whether the policy was saved.');

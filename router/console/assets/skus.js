@@ -7,7 +7,7 @@ import {exportButton} from './export.js';
 import {importer} from './import.js';
 import {findGroup, groupNotice, matchesSearch} from './limit-group.js';
 import {inSizeOrder} from './size-order.js';
-import {live, usesFormat6} from './live.js';
+import {buyerRuleOfLimit, live} from './live.js';
 import {menu} from './menu.js';
 import {LONG_TIMEOUT, pageReader, pauseAfter} from './page-reads.js';
 import {POLICY_LABELS} from './policy-fields.js';
@@ -121,13 +121,13 @@ export function skus() {
 
 // create asks for a new SKU.
 function create() {
-  const hint = usesFormat6() ? 'A negative number is a shortfall, which restocks cover first. An inventory count erases it.' : '';
-  const stock = field('Units on hand', {name: 'on_hand', type: 'number', min: usesFormat6() ? -1e9 : 0, max: 1e9, required: true}, hint);
+  const hint = 'A negative number is a shortfall, which restocks cover first. An inventory count erases it.';
+  const stock = field('Units on hand', {name: 'on_hand', type: 'number', min: -1e9, max: 1e9, required: true}, hint);
   const untrackedBox = el('input', {name: 'untracked', type: 'checkbox', onchange() {
     stock.hidden = untrackedBox.checked;
     stock.querySelector('input').disabled = untrackedBox.checked;
   }});
-  const tracking = el('label.option', {hidden: !usesFormat6()}, untrackedBox, ' Don’t track stock',
+  const tracking = el('label.option', {}, untrackedBox, ' Don’t track stock',
     el('small.note', {}, 'The SKU never sells out, like postage or a download. This can’t be changed later.'));
   const limit = field(POLICY_LABELS.max_per_buyer, {name: 'most', type: 'number', min: 1}, 'With a limit, every reservation needs a buyer ID.');
   ask({
@@ -139,7 +139,7 @@ function create() {
     async done({sku, name, untracked, on_hand, most, opens, draw_seconds}) {
       const body = untracked ? {tracked: false} : {on_hand: Number(on_hand)};
       if (name) body.metadata = {name};
-      if (most) body.max_per_buyer = Number(most);
+      if (most) Object.assign(body, {max_per_buyer: Number(most)}, buyerRuleOfLimit());
       if (opens && new Date(opens) < serverNow()) throw new Error(`${when(opens)} is in the past. Enter a future time, or leave the start empty.`);
       if (opens) body.sale_starts_at = new Date(opens).toISOString();
       if (draw_seconds) body.draw_seconds = Number(draw_seconds);
