@@ -126,7 +126,7 @@ func rollbackWindowFindings(cluster *api.Cluster) []finding {
 	}
 	return []finding{{
 		Check: checkNameVersions, Note: true, Link: linkAnd, Command: "stockade cluster upgrade",
-		Condition: "the upgrade is ready to finalize: all nodes run the new version, and rollback is still possible",
+		Condition: "the upgrade is ready to finalize: all nodes run the new version, and a rolling upgrade can still be rolled back",
 		Do: "Finalize the upgrade when you are satisfied with the new version. You cannot roll back afterward. The upgrade is finalized automatically " + when + ". " +
 			`To keep the rollback possible for longer, run "stockade cluster postpone-upgrade".`,
 	}}

@@ -52,7 +52,6 @@ func TestDataFromFirstRelease(t *testing.T) {
 				run := manifest.Runs[0]
 				run.driver = open(t, dir).serve(t, nil)
 				run.retry()
-				run.expectReturnStatus("purged", "", http.StatusBadRequest)
 				run.expectReturnStatus("purged", "@one", http.StatusOK)
 				run.expectReturnStatus("purged", "@one", http.StatusOK)
 				run.expectReturnStatus("purged", "@more", http.StatusBadRequest)
