@@ -615,7 +615,7 @@ class Stockade extends Client
      * shipment some time after it left, set `happened_at`. Otherwise, if you counted the SKU in between, the units are
      * subtracted from `on_hand` twice: once by the count and once by the shipment.
      *
-     * If the whole order was canceled before, a request without `lines` fails with `reservation-canceled`.
+     * If the whole order was canceled before, the request fails with `reservation-canceled`.
      *
      * `lines` is required in two cases:
      *
@@ -717,9 +717,9 @@ class Stockade extends Client
      * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
      * restarts the window. After the window ends, record returned units as a restock instead.
      *
-     * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. Without `lines`,
-     * a retry finds nothing left to return and changes nothing. After a rejection, you can fix the cause and retry with
-     * the same key.
+     * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. Without `lines`
+     * and a key, a retry returns only the units that have become returnable since. After a rejection, you can fix the
+     * cause and retry with the same key.
      *
      * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
      * request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
