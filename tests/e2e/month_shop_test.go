@@ -15,8 +15,8 @@ import (
 	"stockade/tests/harness/proctest"
 )
 
-// monthTTLSeconds is longer than a shift on a slow machine, and shorter than the time between two shifts.
-const monthTTLSeconds = 900
+// monthTTLSeconds makes the reservations of the late shift outlast midnight, and expire before the early shift.
+const monthTTLSeconds = 2400
 
 type monthBody map[string]any
 

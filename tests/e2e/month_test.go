@@ -49,9 +49,9 @@ func TestMonth(t *testing.T) {
 			}
 			for day := range days {
 				s.openDay(midnight(day))
+				s.advanceClock(midnight(day).Add(30 * time.Minute))
 				// The day before the last one is idle, so that the last 24 hours have the sales of only one day.
 				if day != days-2 {
-					s.advanceClock(midnight(day))
 					s.runShift(scenes[day])
 					s.advanceClock(midnight(day + 1).Add(-30 * time.Minute))
 					s.runShift(nil)

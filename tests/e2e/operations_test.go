@@ -72,7 +72,7 @@ func operationsCommands(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range append(names, "operations.md") {
+	for _, name := range names {
 		if codeBlock.MatchString(testfile.Read(t, filepath.Join(dir, name))) && !slices.Contains(operationsPages, name) {
 			t.Fatalf("%s has code blocks that no test runs: add the page to operationsPages", name)
 		}

@@ -249,11 +249,11 @@ func (b *shopModel) applyShipment(o *modelOrder, lines []api.Line, at time.Time)
 	shippable := o.linesBy(func(l *orderLine) int64 {
 		return map[bool]int64{true: l.units, false: l.units - l.withBuyer}[l.shippedByTime]
 	})
+	if o.isConfirmed() && o.totalUnits() == 0 && !o.hasShipment() {
+		return "reservation-canceled"
+	}
 	if code := checkOrderHasUnits(o, shippable, lines); code != "" {
 		return code
-	}
-	if len(lines) == 0 && o.totalUnits() == 0 && !o.hasShipment() {
-		return "reservation-canceled"
 	}
 	for _, l := range linesOrAll(lines, unshipped) {
 		line := o.lines[l.SKU]
