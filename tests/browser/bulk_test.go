@@ -202,7 +202,7 @@ func TestLargeCatalogue(t *testing.T) {
 // reserve requests one unit of a SKU, and returns the status code. It returns 0 if there is no response.
 func (d devCluster) reserve(ctx context.Context, sku string) int {
 	// The method and URL are valid.
-	r, _ := http.NewRequestWithContext(ctx, "POST", d.dataURL+"/v1/reservations", strings.NewReader(`{"sku":"`+sku+`","quantity":1}`))
+	r, _ := http.NewRequestWithContext(ctx, "POST", d.dataURL+"/v1/reservations", strings.NewReader(`{"sku":"`+sku+`","quantity":1,"buyer_id":"ann"}`))
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("X-Timeout-Ms", requestTimeoutMs)
 	resp, err := http.DefaultClient.Do(r)
