@@ -2,6 +2,7 @@ package browser
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net/http"
 	"os"
@@ -201,8 +202,9 @@ func TestLargeCatalogue(t *testing.T) {
 
 // reserve requests one unit of a SKU, and returns the status code. It returns 0 if there is no response.
 func (d devCluster) reserve(ctx context.Context, sku string) int {
+	body := fmt.Sprintf(`{"sku":%q,"quantity":1,"buyer_id":%q}`, sku, rand.Text())
 	// The method and URL are valid.
-	r, _ := http.NewRequestWithContext(ctx, "POST", d.dataURL+"/v1/reservations", strings.NewReader(`{"sku":"`+sku+`","quantity":1,"buyer_id":"ann"}`))
+	r, _ := http.NewRequestWithContext(ctx, "POST", d.dataURL+"/v1/reservations", strings.NewReader(body))
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("X-Timeout-Ms", requestTimeoutMs)
 	resp, err := http.DefaultClient.Do(r)
