@@ -398,6 +398,7 @@ func TestActiveSegmentRemovedWhileStopped(t *testing.T) {
 		for i := range 20 {
 			c.createLargeSKU(c.waitForLeader(0), 0, fmt.Sprint("sku-", i))
 		}
+		time.Sleep(time.Second) // The log of n1 can lag behind, and its second segment would then still be a spare.
 		c.stopAll()
 		must(t, os.Remove(filepath.Join(c.config("n1").DataDir, "journal", "000002.log")))
 		n, err := Open(t.Context(), c.config("n1"))
