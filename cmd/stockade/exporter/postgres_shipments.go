@@ -13,7 +13,7 @@ import (
 	"stockade/router/api"
 )
 
-// A shipment by time emits no event for its orders, and the tables cannot tell which lines its cutoff covers. An exchange,
+// A shipment by time emits no event for its orders, and the tables do not show which lines its cutoff covers. An exchange,
 // a canceled shipment or a pre-order changes when a line counts as sold. The sink therefore reads the orders that the
 // shipment may have covered, and copies their shipped and unshipped units.
 //
