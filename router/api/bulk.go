@@ -151,6 +151,8 @@ type BulkResult struct {
 	// UnshippedUnits is the number of sold units that Delete discards, although they are not marked as shipped. It is 0 in
 	// a retry.
 	UnshippedUnits int64 `json:"unshipped_units,omitzero"`
+	// Objections lists the objections that would reject the change or the undo. It is set only in a dry run.
+	Objections []Objection `json:"objections,omitempty"`
 	// Warning says that the change or the undo does nothing, or more than you probably meant. For example, it selects no
 	// SKU, or admits waiting buyers as in [OpeningCheck]. The text is for people, and can change.
 	Warning string `json:"warning,omitempty"`
@@ -215,6 +217,8 @@ type OpeningCheck struct {
 	Units int64 `json:"units"`
 	// Warning describes the effect for people. It is empty if SKUs is 0.
 	Warning string `json:"warning,omitempty"`
+	// Objections lists the objections that would reject the change.
+	Objections []Objection `json:"objections,omitempty"`
 	// InterruptedDraws lists the SKUs that go back on sale after their draw has started. For a new draw, give them a
 	// start in the future first.
 	InterruptedDraws []string `json:"interrupted_draws,omitempty"`

@@ -66,6 +66,8 @@ type Problem struct {
 	// Shortages lists every SKU in the cart that has too few units, for the code "insufficient-stock". For a
 	// line with AnyOf, it lists all alternatives.
 	Shortages []Shortage `json:"shortages,omitempty"`
+	// Objections lists all objections to the request, if Code is that of an [Objection].
+	Objections []Objection `json:"objections,omitempty"`
 	// Shards lists the readiness of each shard. It is set only for GET /readyz?verbose=1.
 	Shards []ShardReadiness `json:"shards,omitempty"`
 	// Reading describes how Stockade interpreted a stock file that it rejected.

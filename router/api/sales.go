@@ -11,5 +11,8 @@ type Sales struct {
 	// Version increases with every request to stop or resume sales. Send it in If-Match, so that a delayed request
 	// cannot override a newer one.
 	Version uint64 `json:"version,omitzero"`
+	// PausedSKUs lists the SKUs that were paused before sales resumed, because turns of their draws had passed during the
+	// stop. It is set only in the response to that request.
+	PausedSKUs []string `json:"paused_skus,omitempty"`
 	Effect
 }

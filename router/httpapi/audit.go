@@ -94,7 +94,7 @@ func (c *call) storeInAuditLog(status int) {
 		Actor:                    c.clientName(),
 		Before:                   jsonOrNil(c.record.before),
 		After:                    jsonOrNil(c.record.after),
-		Detail:                   c.record.encodeDetail(),
+		Detail:                   c.encodeAuditDetail(),
 		UnknownOutcomeAttemptKey: attemptKey,
 	}, changes...)
 
@@ -107,16 +107,23 @@ func (c *call) storeInAuditLog(status int) {
 	write.Wait(ctx)
 }
 
-// encodeDetail returns the detail as a JSON object, or nil. The detail also has the mark of a replay, because that is
-// where stored records have it.
-func (r *requestRecord) encodeDetail() json.RawMessage {
+// encodeAuditDetail returns the detail as a JSON object, or nil. The detail also has the overridden objections, and the mark
+// of a replay, because that is where stored records have it.
+func (c *call) encodeAuditDetail() json.RawMessage {
+	r := &c.record
 	changer, changesSKUs := r.auditDetail.(skuChanger)
 	isReplay := r.isReplay || changesSKUs && changer.hasOnlyReplays()
-	if !isReplay {
+	allowed := c.allowed()
+	if !isReplay && len(allowed) == 0 {
 		return jsonOrNil(r.auditDetail)
 	}
 	fields := jsonFields(r.auditDetail)
-	fields[audittext.ReplayMark] = json.RawMessage("true")
+	if isReplay {
+		fields[audittext.ReplayMark] = json.RawMessage("true")
+	}
+	if len(allowed) > 0 {
+		fields["allow"] = jsonOrNil(allowed.String())
+	}
 	return jsonOrNil(sortedJSONObject(fields))
 }
 
@@ -151,7 +158,7 @@ func (c *call) logIfAdministrative() {
 		return
 	}
 	c.logRequest("administration", jsonLogAttr("before", jsonOrNil(c.record.before)),
-		jsonLogAttr("after", jsonOrNil(c.record.after)), jsonLogAttr("detail", c.record.encodeDetail()))
+		jsonLogAttr("after", jsonOrNil(c.record.after)), jsonLogAttr("detail", c.encodeAuditDetail()))
 }
 
 // logRequest writes a log line that identifies the request and its client. It ignores the level of the log, because

@@ -175,7 +175,7 @@ func appendOptionalNumber(b []byte, name string, n *int64) []byte {
 // nearly every request at the end of a flash sale is rejected for insufficient stock.
 func appendProblem(b []byte, p *api.Problem) []byte {
 	if p.Shard != nil || p.Since != 0 || p.Reservation != nil || p.RecoveryCursor != "" || p.Hint != nil ||
-		len(p.Errors)+len(p.Shortages)+len(p.Shards) > 0 {
+		len(p.Errors)+len(p.Objections)+len(p.Shortages)+len(p.Shards) > 0 {
 		return appendJSON(b, p)
 	}
 	b = appendString(append(b, `{"type":`...), p.Type)

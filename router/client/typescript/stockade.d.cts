@@ -314,6 +314,8 @@ export interface BulkResult {
    * selects no SKU, or admits waiting buyers.
    */
   warning?: string
+  /** The objections that would reject the change or the undo. Present only in a dry run. */
+  objections?: Objection[]
   /** `true` if a dry run could not check one of its effects, which `warning` then names. */
   unchecked?: boolean
   /**
@@ -812,6 +814,21 @@ export interface Notes {
   silent: string[]
 }
 
+/**
+ * A reason why Stockade rejects a change that is valid, but probably harmful. To make the change anyway, send `code` in
+ * the parameter `allow`.
+ */
+export interface Objection {
+  /** The code of the objection. */
+  code: ProblemCode
+  /** What the change would do, and what you can do instead. The text can change between releases. */
+  detail: string
+  /** The number of SKUs that meet the objection. */
+  count?: number
+  /** The first 10 of those SKUs. */
+  skus?: string[]
+}
+
 /** A time range. */
 export interface Period {
   /** The start of the period. */
@@ -877,6 +894,8 @@ export interface Problem {
   reading?: ImportReading
   /** The request options that can resolve the error. */
   hint?: Hint
+  /** All objections to the request, if `code` is that of an objection. */
+  objections?: Objection[]
   /**
    * For `events-compacted`, the cursor to pass as `after`. The stream then skips the gap, sends all events that are
    * still retained, and then sends a snapshot of the current state.
@@ -922,11 +941,18 @@ export type ProblemCode =
   | 'insufficient-stock'
   | 'below-reserved'
   | 'buyer-has-reservations'
+  | 'start-in-past'
+  | 'interrupted-draw'
+  | 'old-waitlist'
+  | 'sold-units'
+  | 'similar-limit-group'
+  | 'unknown-exclusion'
   | 'invalid-request'
   | 'path-not-found'
   | 'shipping-unknown'
   | 'sku-is-component'
   | 'sale-start-dropped'
+  | 'rules-dropped'
   | 'events-compacted'
   | 'method-not-allowed'
   | 'cross-origin-refused'
@@ -2126,6 +2152,11 @@ export interface PutSkuRequest {
    * `sale_starts_at` is a new draw. 0 means no draw.
    */
   draw_seconds?: number | undefined
+  /**
+   * The codes of the objections to override, separated by commas. An unknown code gets 400. The parameter does not
+   * count toward the idempotency of a request, so you can repeat a rejected request with the same key.
+   */
+  allow?: string | undefined
 }
 
 export interface PatchSkuRequest {
@@ -2226,6 +2257,11 @@ export interface PatchSkuRequest {
    * one for its own retries.
    */
   key?: string | undefined
+  /**
+   * The codes of the objections to override, separated by commas. An unknown code gets 400. The parameter does not
+   * count toward the idempotency of a request, so you can repeat a rejected request with the same key.
+   */
+  allow?: string | undefined
 }
 
 export interface DeleteSkuRequest {
@@ -2240,6 +2276,11 @@ export interface DeleteSkuRequest {
    * do not list this header do not check it.
    */
   if_match?: string | undefined
+  /**
+   * The codes of the objections to override, separated by commas. An unknown code gets 400. The parameter does not
+   * count toward the idempotency of a request, so you can repeat a rejected request with the same key.
+   */
+  allow?: string | undefined
 }
 
 export interface GetSkusRequest {
@@ -2278,6 +2319,11 @@ export interface ResumeRequest {
    * do not list this header do not check it.
    */
   if_match?: string | undefined
+  /**
+   * The codes of the objections to override, separated by commas. An unknown code gets 400. The parameter does not
+   * count toward the idempotency of a request, so you can repeat a rejected request with the same key.
+   */
+  allow?: string | undefined
 }
 
 export interface RestockRequest {
@@ -2441,6 +2487,11 @@ export interface ChangeSkusRequest {
    * the first attempt.
    */
   happened_at?: string | undefined
+  /**
+   * The codes of the objections to override, separated by commas. An unknown code gets 400. The parameter does not
+   * count toward the idempotency of a request, so you can repeat a rejected request with the same key.
+   */
+  allow?: string | undefined
 }
 
 export interface UndoChangeRequest {
@@ -2457,6 +2508,11 @@ export interface UndoChangeRequest {
   dry_run?: '' | '0' | '1' | 'false' | 'true' | undefined
   /** Set to `1` to get the rejected SKUs, each with its reason, in `rejected`. */
   list_rejected?: '' | '0' | '1' | 'false' | 'true' | undefined
+  /**
+   * The codes of the objections to override, separated by commas. An unknown code gets 400. The parameter does not
+   * count toward the idempotency of a request, so you can repeat a rejected request with the same key.
+   */
+  allow?: string | undefined
 }
 
 export interface GetBuyerRequest {

@@ -1,5 +1,5 @@
 // Package problems defines the error responses of the HTTP API, which are called problems as in RFC 9457.
-// problems.go and rejections.go define the status and the texts of each error code. describe.go converts Go errors
+// problems.go, rejections.go and objections.go define the status and the texts of each error code. describe.go converts Go errors
 // into problems.
 package problems
 
@@ -30,6 +30,7 @@ const (
 	ShipmentsNeverReported  = "shipping-unknown"
 	SKUIsComponent          = "sku-is-component"
 	SaleStartWouldBeRemoved = "sale-start-dropped"
+	RulesWouldBeRemoved     = "rules-dropped"
 	Overloaded              = "overloaded"
 	DeadlineExceeded        = "deadline-exceeded"
 	EventsCompacted         = "events-compacted"
@@ -91,7 +92,7 @@ func (p *definition) adviceFor(op string, noneLeft bool) string {
 }
 
 // definitions lists all error codes. Rejections come first, in their order of precedence.
-var definitions = slices.Concat(rejectionDefinitions, nonRejectionDefinitions)
+var definitions = slices.Concat(rejectionDefinitions, objectionDefinitions, nonRejectionDefinitions)
 
 // byCode indexes the definitions by error code, and byResultCode by the ledger's result code. byResultCode contains nil
 // for result codes that are internal to the cluster.
@@ -178,6 +179,12 @@ var nonRejectionDefinitions = []definition{
 		Code: SaleStartWouldBeRemoved, Status: http.StatusConflict,
 		Title: "Sale start time would be removed",
 		What:  "PUT replaces the whole policy and resets omitted fields to their defaults. The request would remove a sale_starts_at that is in the future, or a draw that has not ended, so the sale would open for all buyers too early.",
+		Do:    "Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the SKU's ETag or *.",
+	}},
+	{Explanation: api.Explanation{
+		Code: RulesWouldBeRemoved, Status: http.StatusConflict,
+		Title: "Rules would be removed",
+		What:  "PUT replaces the whole policy and resets omitted fields to their defaults. The request omits fields that the SKU has, such as a limit or the end of the sale. The detail field names them.",
 		Do:    "Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the SKU's ETag or *.",
 	}},
 	{kind: api.KindInvalid, Explanation: api.Explanation{

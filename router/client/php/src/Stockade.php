@@ -28,7 +28,7 @@ namespace Stockade;
  * @phpstan-type Bucket array{shard: int, available: int, reserved: int, committed: int}
  * @phpstan-type BulkReason array{code: ProblemCode, sku: string, detail: string, count: int}
  * @phpstan-type BulkRejection array{sku: string, code: ProblemCode, detail: string}
- * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, shipments?: ShipmentReport, recent_counts?: RecentCounts, included_in_count?: int, untimed_counts?: int, warning?: string, unchecked?: bool, divergence?: string, old_waitlist?: string, waitlist_entries?: int, pending_shards?: list<int>, last_count?: LastCount, unshipped_units?: int}
+ * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, shipments?: ShipmentReport, recent_counts?: RecentCounts, included_in_count?: int, untimed_counts?: int, warning?: string, objections?: list<Objection>, unchecked?: bool, divergence?: string, old_waitlist?: string, waitlist_entries?: int, pending_shards?: list<int>, last_count?: LastCount, unshipped_units?: int}
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
  * @phpstan-type ClearedWaitlist array{sku: string, canceled: int, effective_at?: string, pending_shards?: list<int>, warning?: string}
@@ -54,9 +54,10 @@ namespace Stockade;
  * @phpstan-type Line array{sku: string, quantity: int}
  * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool, replayed?: bool, sku_uncertain?: bool}
  * @phpstan-type Notes array{data: list<Note>, next_cursor: string | null, silent: list<string>}
+ * @phpstan-type Objection array{code: ProblemCode, detail: string, count?: int, skus?: list<string>}
  * @phpstan-type Period array{since: string, until: string}
- * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, kind?: 'rejected' | 'temporary' | 'unknown' | 'invalid', sku?: string, requested?: int, available?: int, limit?: int, opens_at?: string, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>, reading?: ImportReading, hint?: Hint, recovery_cursor?: string}
- * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'sales-not-stopped'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-shipped'|'reservation-full'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'sku-untracked'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-tracking-fixed'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
+ * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, kind?: 'rejected' | 'temporary' | 'unknown' | 'invalid', sku?: string, requested?: int, available?: int, limit?: int, opens_at?: string, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>, reading?: ImportReading, hint?: Hint, objections?: list<Objection>, recovery_cursor?: string}
+ * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'sales-not-stopped'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-shipped'|'reservation-full'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'sku-untracked'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-tracking-fixed'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'start-in-past'|'interrupted-draw'|'old-waitlist'|'sold-units'|'similar-limit-group'|'unknown-exclusion'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'rules-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
  * @phpstan-type PurchaseToken array{token: string, expires_at: string}
  * @phpstan-type RecentCounts array{skus: int, sku: string, counted_at: string}
  * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, unshipped?: list<HeldLine>, untracked?: list<string>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', truncated?: bool, warning?: string}
@@ -1156,6 +1157,9 @@ class Stockade extends Client
      *     at a random turn within this time after `sale_starts_at`, which is required. A draw that has not started must
      *     end before `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and
      *     length share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
+     * @param string|null $allow The codes of the objections to override, separated by commas. An unknown code gets 400.
+     *     The parameter does not count toward the idempotency of a request, so you can repeat a rejected request with
+     *     the same key.
      * @return SKU | SKUVersion
      */
     public function putSku(
@@ -1184,9 +1188,10 @@ class Stockade extends Client
         ?int $max_hold_seconds = null,
         ?bool $tracked = null,
         ?int $draw_seconds = null,
+        ?string $allow = null,
     ): array {
         $key = self::keyOrNewKey($key);
-        return $this->send('PUT', '/v1/skus/{sku}', \get_defined_vars(), responseFields: ['sku', 'version']);
+        return $this->send('PUT', '/v1/skus/{sku}', \get_defined_vars(), responseFields: ['sku', 'version'], query: ['allow']);
     }
 
     /**
@@ -1216,6 +1221,9 @@ class Stockade extends Client
      *     matches any version. Operations that do not list this header do not check it.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
+     * @param string|null $allow The codes of the objections to override, separated by commas. An unknown code gets 400.
+     *     The parameter does not count toward the idempotency of a request, so you can repeat a rejected request with
+     *     the same key.
      * @param mixed ...$changes The policy fields to change, named as in putSku. Null resets a field to its default.
      * @return SKU | SKUVersion
      */
@@ -1223,10 +1231,11 @@ class Stockade extends Client
         string $sku,
         ?string $if_match = null,
         ?string $key = null,
+        ?string $allow = null,
         mixed ...$changes,
     ): array {
         $key = self::keyOrNewKey($key);
-        return $this->send('PATCH', '/v1/skus/{sku}', compact('sku', 'if_match', 'key'), $changes, responseFields: ['sku', 'version']);
+        return $this->send('PATCH', '/v1/skus/{sku}', compact('sku', 'if_match', 'key'), $changes, responseFields: ['sku', 'version'], query: ['allow']);
     }
 
     /**
@@ -1250,13 +1259,17 @@ class Stockade extends Client
      *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version. Operations that do not list this header do not check it.
+     * @param string|null $allow The codes of the objections to override, separated by commas. An unknown code gets 400.
+     *     The parameter does not count toward the idempotency of a request, so you can repeat a rejected request with
+     *     the same key.
      * @return void
      */
     public function deleteSku(
         string $sku,
         ?string $if_match = null,
+        ?string $allow = null,
     ): void {
-        $this->send('DELETE', '/v1/skus/{sku}', \get_defined_vars(), responseFields: null);
+        $this->send('DELETE', '/v1/skus/{sku}', \get_defined_vars(), responseFields: null, query: ['allow']);
     }
 
     /**
@@ -1332,15 +1345,19 @@ class Stockade extends Client
      *     key, the client generates one for its own retries.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
      *     matches any version. Operations that do not list this header do not check it.
+     * @param string|null $allow The codes of the objections to override, separated by commas. An unknown code gets 400.
+     *     The parameter does not count toward the idempotency of a request, so you can repeat a rejected request with
+     *     the same key.
      * @return SKU | SKUVersion
      */
     public function resume(
         string $sku,
         ?string $key = null,
         ?string $if_match = null,
+        ?string $allow = null,
     ): array {
         $key = self::keyOrNewKey($key);
-        return $this->send('POST', '/v1/skus/{sku}/resume', \get_defined_vars(), responseFields: ['sku', 'version']);
+        return $this->send('POST', '/v1/skus/{sku}/resume', \get_defined_vars(), responseFields: ['sku', 'version'], query: ['allow']);
     }
 
     /**
@@ -1621,6 +1638,9 @@ class Stockade extends Client
      * @param string|null $happened_at When the units of `delta` arrived or were lost, or when those of `sold_before`
      *     left the warehouse. The default is now. If a SKU has a count with a later `counted_at`, its stock on hand
      *     does not change. A retry uses the time of the first attempt.
+     * @param string|null $allow The codes of the objections to override, separated by commas. An unknown code gets 400.
+     *     The parameter does not count toward the idempotency of a request, so you can repeat a rejected request with
+     *     the same key.
      * @return BulkResult
      */
     public function changeSkus(
@@ -1642,9 +1662,10 @@ class Stockade extends Client
         ?bool $allow_negative = null,
         ?bool $delete = null,
         ?string $happened_at = null,
+        ?string $allow = null,
     ): array {
         $key = self::keyOrNewKey($key);
-        return $this->send('POST', '/v1/bulk', \get_defined_vars(), responseFields: ['done', 'total'], query: ['dry_run', 'list_rejected']);
+        return $this->send('POST', '/v1/bulk', \get_defined_vars(), responseFields: ['done', 'total'], query: ['dry_run', 'list_rejected', 'allow']);
     }
 
     /**
@@ -1680,6 +1701,9 @@ class Stockade extends Client
      *     units that it would put on sale, without changing anything.
      * @param '' | '0' | '1' | 'false' | 'true'|null $list_rejected Set to `1` to get the rejected SKUs, each with its
      *     reason, in `rejected`.
+     * @param string|null $allow The codes of the objections to override, separated by commas. An unknown code gets 400.
+     *     The parameter does not count toward the idempotency of a request, so you can repeat a rejected request with
+     *     the same key.
      * @return BulkResult
      */
     public function undoChange(
@@ -1687,9 +1711,10 @@ class Stockade extends Client
         ?string $key = null,
         ?string $dry_run = null,
         ?string $list_rejected = null,
+        ?string $allow = null,
     ): array {
         $key = self::keyOrNewKey($key);
-        return $this->send('POST', '/v1/bulk/undo', \get_defined_vars(), responseFields: ['done', 'total'], query: ['dry_run', 'list_rejected']);
+        return $this->send('POST', '/v1/bulk/undo', \get_defined_vars(), responseFields: ['done', 'total'], query: ['dry_run', 'list_rejected', 'allow']);
     }
 
     /**

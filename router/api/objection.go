@@ -1,0 +1,45 @@
+package api
+
+// Objection is a reason why Stockade rejects a change that is valid, but probably harmful. To make the change anyway,
+// repeat the request with the code in the query parameter "allow".
+type Objection struct {
+	// Code identifies the objection, such as [ObjectionStartInPast].
+	Code string `json:"code"`
+	// Detail says what the change would do, and what you can do instead. The text is for people, and can change.
+	Detail string `json:"detail"`
+	// Count is the number of SKUs that meet the objection.
+	Count int `json:"count,omitzero"`
+	// SKUs lists the first 10 of those SKUs.
+	SKUs []string `json:"skus,omitempty"`
+}
+
+// These constants are the codes of an [Objection]. Later releases may add codes.
+const (
+	// ObjectionStartInPast means that a scheduled, paused or ended sale gets a start more than a minute ago.
+	ObjectionStartInPast = "start-in-past"
+	// ObjectionInterruptedDraw means that a sale resumes after turns of its draw have passed during the pause.
+	ObjectionInterruptedDraw = "interrupted-draw"
+	// ObjectionOldWaitlist means that a SKU gets a new draw, although its waitlist would be served first.
+	ObjectionOldWaitlist = "old-waitlist"
+	// ObjectionSoldUnits means that a deletion discards sold units that are not marked as shipped.
+	ObjectionSoldUnits = "sold-units"
+	// ObjectionSimilarLimitGroup means that a new limit group differs from another one only in case.
+	ObjectionSimilarLimitGroup = "similar-limit-group"
+	// ObjectionUnknownExclusion means that a bulk change excludes a name that no SKU has.
+	ObjectionUnknownExclusion = "unknown-exclusion"
+)
+
+// AllowNone is the value of the parameter "allow" that overrides no objection.
+const AllowNone = "none"
+
+// ObjectionCodes returns the codes that the parameter "allow" accepts.
+func ObjectionCodes() []string {
+	return []string{
+		ObjectionStartInPast,
+		ObjectionInterruptedDraw,
+		ObjectionOldWaitlist,
+		ObjectionSoldUnits,
+		ObjectionSimilarLimitGroup,
+		ObjectionUnknownExclusion,
+	}
+}

@@ -1,0 +1,52 @@
+package problems
+
+import (
+	"net/http"
+	"strings"
+
+	"stockade/router/api"
+)
+
+// objectionDefinitions defines the error code of each objection. Package plan has the conditions.
+var objectionDefinitions = []definition{
+	defineObjection(api.ObjectionStartInPast, "Start in the past",
+		"The change gives a scheduled, paused or ended sale a start that is more than a minute ago. Such a start keeps no buyer waiting, and usually has the wrong year.",
+		"Set a start in the future. To open the sale at once, remove the start."),
+	defineObjection(api.ObjectionInterruptedDraw, "Draw was interrupted",
+		"The change resumes a sale whose draw has continued during the pause. All buyers whose turns have passed would be admitted together, so the fastest would win.",
+		"Set a start in the future, which begins a new draw, and then resume the sale."),
+	defineObjection(api.ObjectionOldWaitlist, "Waitlist precedes the new draw",
+		"The change schedules a new draw for a SKU that has a waitlist. The waitlist would be served at the start, ahead of all buyers in the draw.",
+		"Clear the waitlist first."),
+	defineObjection(api.ObjectionSoldUnits, "SKU has sold units",
+		"The deletion would discard sold units that are not marked as shipped. If they are still in the warehouse, a new SKU could sell them again.",
+		"Report the shipments first, or keep the SKU paused until its orders have left."),
+	defineObjection(api.ObjectionSimilarLimitGroup, "Second spelling of a limit group",
+		"The change creates a limit group whose name differs from another one only in case. A buyer could use the limit of each group.",
+		"Spell the name like that of the existing group. To rename a group, change all of its SKUs in one bulk change."),
+	defineObjection(api.ObjectionUnknownExclusion, "Excluded SKU does not exist",
+		"The field without of a bulk change has a name that no SKU has. If the name is mistyped, the change would include the SKU that you meant to exclude.",
+		"Correct the name, which is case-sensitive, or remove it from the list."),
+}
+
+// defineObjection returns the definition of an objection. Its advice ends with the override.
+func defineObjection(code, title, what, do string) definition {
+	return definition{Explanation: api.Explanation{
+		Code: code, Status: http.StatusConflict, Title: title, What: what,
+		Do: do + " If the change is intended, repeat it with the query parameter allow=" + code + ", or with the flag --allow " + code + ".",
+	}}
+}
+
+// objectionsProblem returns the problem for all objections of a request. It has the code of the first one.
+func objectionsProblem(objections []api.Objection) *api.Problem {
+	var codes, details []string
+	for _, objection := range objections {
+		codes = append(codes, objection.Code)
+		details = append(details, objection.Detail)
+	}
+	allow := strings.Join(codes, ",")
+	p := New(codes[0], strings.Join(details, " ")+" If the change is intended, allow "+allow+".")
+	p.Objections = objections
+	p.Hint = api.NewHint("allow", allow)
+	return p
+}

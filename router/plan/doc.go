@@ -1,0 +1,2 @@
+// Package plan decides what a change does to a SKU.
+package plan
