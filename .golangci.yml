@@ -42,7 +42,7 @@ linters:
     depguard:
       rules:
         planners:
-          files: ["**/shard/leader/*/*.go", "**/shard/cluster/placement/*.go", "**/router/cartplan/*.go", "!$test"]
+          files: ["**/shard/leader/*/*.go", "**/shard/cluster/placement/*.go", "**/router/cartplan/*.go", "**/router/plan/*.go", "!$test"]
           deny:
             - {pkg: os, desc: "planners must do no I/O, so that tests can simulate them"}
             - {pkg: net, desc: "planners must do no I/O, so that tests can simulate them"}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"strings"
 )
 
 // LateConfirmMode selects what happens when a client confirms an expired reservation.
@@ -112,6 +113,9 @@ func NewLimitGroup(name string) (g LimitGroup) {
 	copy(g[:], name)
 	return g
 }
+
+// FoldLimitGroup returns a text that is equal for the names of limit groups that differ only in case.
+func FoldLimitGroup(name string) string { return strings.ToLower(name) }
 
 // SalesGeneration counts how often all sales of the cluster have been stopped or resumed. An odd value means that
 // sales are stopped. The cluster configuration stores the value, and each shard uses the highest value that it has

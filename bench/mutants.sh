@@ -209,6 +209,11 @@ plant "swarm: a node deletes its audit log when it restarts" router/history/size
 plant "swarm: an audit record that no node has stored is not reported" router/history/audit_sender.go \
 	's.noteResult(writes, err == nil)' 's.noteResult(writes, err == nil || true)' "${swarm[@]}"
 
+
+# The planner. Every path that changes a SKU must depend on it.
+plant "planner: no objection rejects a change" router/plan/objections.go \
+	'return !c.Allowed.Has(code) &&' 'return false && !c.Allowed.Has(code) &&' ./router/httpapi TestEveryPathHasTheSamePlan
+
 # The tools that record stock.
 shelf=(./cmd/stockade 'TestShelf$')
 plant "tools: the restock route ignores the time of a delivery" router/skus.go \

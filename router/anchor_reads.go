@@ -66,3 +66,21 @@ func rejectIfNoBucket(report allocator.BucketReport) (allocator.BucketReport, er
 	}
 	return report, nil
 }
+
+// readAnchorGroup stores the linearizable reports of a group's SKUs at their indexes. A shard may return only the first SKUs of
+// a request, to limit the size of its response.
+func (r *skuOps) readAnchorGroup(ctx context.Context, group anchorGroup, reports []allocator.BucketReport) error {
+	ctx, cancel := r.withDeadlineTimer(ctx)
+	defer cancel()
+	for done := 0; done < len(group.skus); {
+		read, err := r.dispatcher.ReadBucketsOfShard(ctx, group.anchor, group.skus[done:])
+		if err != nil {
+			return err
+		}
+		for _, report := range read[:min(len(read), len(group.skus)-done)] {
+			reports[group.indexes[done]] = report
+			done++
+		}
+	}
+	return nil
+}

@@ -9,6 +9,7 @@ import (
 	"stockade/allocator"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
+	"stockade/router/plan"
 	"stockade/router/policy"
 )
 
@@ -17,7 +18,8 @@ type PatchSKURequest struct {
 	SKU     string
 	IfMatch uint64 // The version that the SKU must have, or 0 for any version.
 	// Change modifies the current settings. It is called again if another write intervenes, so that no update is lost.
-	Change func(*api.PatchSKURequest) error
+	Change  func(*api.PatchSKURequest) error
+	Allowed plan.Allowed
 
 	Key   string // The idempotency key, or empty.
 	Patch []byte // The valid JSON merge patch that Change applies. It is needed only with a key.
@@ -29,16 +31,16 @@ func (r *core) honorsPolicyKey(key string) bool {
 	return key != "" && r.members.Cluster().Format >= format.KeyedPolicyChanges
 }
 
-// PatchSKU changes part of a SKU's policy. It returns the errors of req.Change unchanged, and can be rejected like PutSKU.
-// Only a request with a key can be a replay. Its result then has neither Put nor Previous.
-func (r *skuOps) PatchSKU(ctx context.Context, req *PatchSKURequest) (SKUChangeResult, error) {
+// PatchSKU changes part of a SKU's policy. It returns the errors of req.Change unchanged, and can be rejected like PutSKU,
+// or with an *Objected. Only a request with a key can be a replay. Its result then has neither Put nor Previous.
+func (r *Router) PatchSKU(ctx context.Context, req *PatchSKURequest) (SKUChangeResult, error) {
 	isKeyed := r.honorsPolicyKey(req.Key)
 	for {
 		anchor, err := r.ReadAtAnchor(ctx, req.SKU)
 		if err != nil {
 			return SKUChangeResult{}, err
 		}
-		cmd, err := r.planPatch(ctx, req, &anchor)
+		cmd, planned, err := r.planPatch(ctx, req, &anchor)
 		switch {
 		case err != nil && isKeyed:
 			return r.replayPatch(ctx, req, &anchor, err)
@@ -55,26 +57,34 @@ func (r *skuOps) PatchSKU(ctx context.Context, req *PatchSKURequest) (SKUChangeR
 		res.Replayed = res.Replayed && isKeyed // Without a key, only the router's own attempt can have been replayed.
 		if !res.Replayed {
 			res.Put, res.Previous = cmd, &anchor
+			res.Planned = planned
 		}
 		return res, err
 	}
 }
 
 // planPatch returns the command that applies a patch to one version of a SKU's policy.
-func (r *skuOps) planPatch(ctx context.Context, req *PatchSKURequest, anchor *allocator.BucketReport) (*allocator.PutSKU, error) {
-	version := anchor.Policy.PublicVersion()
-	if req.IfMatch != 0 && req.IfMatch != version {
-		return nil, &Rejection{Code: allocator.CodePreconditionFailed, SKU: anchor.SKU}
+func (r *Router) planPatch(
+	ctx context.Context, req *PatchSKURequest, anchor *allocator.BucketReport,
+) (*allocator.PutSKU, *PlanItem, error) {
+	before := r.AnchorState(anchor)
+	if req.IfMatch != 0 && req.IfMatch != before.Version {
+		return nil, nil, &Rejection{Code: allocator.CodePreconditionFailed, SKU: anchor.SKU}
 	}
-	put := PutSKURequest{SKU: req.SKU, IfMatch: version}
-	put.PatchSKURequest = SettingsAsPatch(anchor)
+	put := PutSKURequest{SKU: req.SKU, IfMatch: before.Version}
+	put.PatchSKURequest = SettingsAsPatch(anchor) // Change may edit the components in place.
 	if err := req.Change(&put.PatchSKURequest); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if errs := put.Validate(); len(errs) > 0 { // Some errors show only in the complete policy.
-		return nil, &Invalid{errs}
+		return nil, nil, &Invalid{errs}
 	}
-	return r.putCommand(ctx, &put)
+	cmd, err := r.putCommand(ctx, &put)
+	if err != nil {
+		return nil, nil, err
+	}
+	item := PlanItem{before, &plan.Change{SKU: req.SKU, Policy: &put.PatchSKURequest, Allowed: req.Allowed}}
+	return cmd, &item, r.checkSingleChange(ctx, item)
 }
 
 // replayPatch returns the stored result of a patch that does not fit the current policy, because the patch itself or a later

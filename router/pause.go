@@ -1,9 +1,11 @@
 package router
 
 import (
+	"cmp"
 	"context"
 
 	"stockade/allocator"
+	"stockade/router/plan"
 )
 
 // SetPaused pauses or resumes the sale of a SKU. It waits until all shards have applied the change, and lists those
@@ -25,10 +27,12 @@ type ResumeRequest struct {
 	SKU     string
 	Key     string // The idempotency key, or empty.
 	IfMatch uint64 // The version that the SKU must have, or 0 for any version.
+	Allowed plan.Allowed
 }
 
-// Resume is the opposite of Pause. It can also be rejected with CodePreconditionFailed or CodeKeyExpired.
-func (r *skuOps) Resume(ctx context.Context, req *ResumeRequest, read *allocator.BucketReport) (SKUChangeResult, error) {
+// Resume is the opposite of Pause. It can also be rejected with CodePreconditionFailed or CodeKeyExpired, or with an *Objected.
+// The command requires the version that was planned, so that it cannot end a pause that the planner has not seen.
+func (r *Router) Resume(ctx context.Context, req *ResumeRequest) (SKUChangeResult, error) {
 	cmd := allocator.SetPaused{SKU: allocator.SKU(req.SKU)}
 	isKeyed := r.honorsPolicyKey(req.Key)
 	if isKeyed {
@@ -36,12 +40,36 @@ func (r *skuOps) Resume(ctx context.Context, req *ResumeRequest, read *allocator
 		cmd.Fingerprint = r.hasher.fingerprint(newCanonicalBody(domainResume).text(req.SKU))
 		cmd.KeyTime = keyTime(req.Key)
 	}
-	if req.IfMatch == 0 {
-		return r.setPausedFrom(ctx, cmd, read)
+	for hadConflict := false; ; hadConflict = true {
+		res, err := r.planAndResume(ctx, req, cmd)
+		switch {
+		case !isRejectedWith(err, allocator.CodePreconditionFailed):
+			// The dispatcher resends a command whose outcome is unknown, so its first copy may have caused the conflict.
+			return res, errorAfterPartialChange(err, hadConflict && !isKeyed)
+		case req.IfMatch != 0 && isKeyed:
+			return res, err
+		case req.IfMatch != 0:
+			return r.succeedIfResumedFrom(ctx, req, err)
+		}
 	}
-	res, err := r.setPausedAtVersion(ctx, cmd, req.IfMatch, read)
-	if !isKeyed && isRejectedWith(err, allocator.CodePreconditionFailed) {
-		return r.succeedIfResumedFrom(ctx, req, err)
+}
+
+// planAndResume makes one attempt to resume the current version of a SKU, or the version that the request requires.
+func (r *Router) planAndResume(ctx context.Context, req *ResumeRequest, cmd allocator.SetPaused) (SKUChangeResult, error) {
+	anchor, err := r.ReadAtAnchor(ctx, req.SKU)
+	if err != nil {
+		return SKUChangeResult{}, err
+	}
+	item := PlanItem{r.AnchorState(&anchor), &plan.Change{SKU: req.SKU, Paused: new(false), Allowed: req.Allowed}}
+	version := cmp.Or(req.IfMatch, item.Before.Version)
+	if version == item.Before.Version { // Otherwise, the ledger replays or rejects the command.
+		if err := r.unlessReplay(ctx, cmd.SKU, cmd.Key, r.checkSingleChange(ctx, item)); err != nil {
+			return SKUChangeResult{}, err
+		}
+	}
+	res, err := r.setPausedAtVersion(ctx, cmd, version, &anchor)
+	if err == nil && !res.Replayed {
+		res.Planned = &item
 	}
 	return res, err
 }

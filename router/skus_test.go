@@ -321,10 +321,11 @@ func TestBadCursors(t *testing.T) {
 // since before the end.
 func TestDeleteAfterSaleEnds(t *testing.T) {
 	const ends = 10_000
+	r := newFakeCluster(t, 1).router(t)
 	b := allocator.BucketReport{HasBucket: true, IsAnchor: true, LogTime: ends - 5000, Policy: allocator.Policy{SaleEnds: ends}}
 	for at, want := range map[int64]bool{ends - 1: false, ends: true} {
 		s := Stock{SKUReadResult: shardrpc.SKUReadResult{Cut: allocator.Cut{b}}, Anchor: &b, AsOf: time.UnixMilli(at)}
-		if err := s.CheckDeletable(); (err == nil) != want {
+		if err := r.CheckDeletion(&s, nil, func() error { return nil }); (err == nil) != want {
 			t.Errorf("at time %d, the check returned %v, want deletable = %v", at, err, want)
 		}
 	}

@@ -187,11 +187,6 @@ func (s *Stock) TotalLevels() api.Sums {
 	return sums
 }
 
-// UnitsNeededOnHand returns the units below which a SKU with the given levels has a shortfall. Backorders need none.
-func UnitsNeededOnHand(levels *api.Sums) int64 {
-	return levels.Reserved + levels.Committed + levels.SafetyStock - levels.Backordered
-}
-
 // Document returns the API representation of the SKU.
 func (s *Stock) Document() api.SKU {
 	a := s.Anchor

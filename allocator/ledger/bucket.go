@@ -176,10 +176,15 @@ type stock struct {
 	// numAnchoredFlows counts the flows of the buckets that this shard anchors. It is not part of a snapshot.
 	numAnchoredFlows int
 	guestLimits      guestLimits
+	groupSpellings   groupSpellings
 }
 
 func newStock() stock {
-	return stock{byName: container.NewIndex(), limitGroups: make(map[allocator.LimitGroup][]uint32)}
+	return stock{
+		byName:         container.NewIndex(),
+		limitGroups:    make(map[allocator.LimitGroup][]uint32),
+		groupSpellings: make(groupSpellings),
+	}
 }
 
 // freeze returns a read-only copy for a View. The copy omits the indexes and totals that views do not need.

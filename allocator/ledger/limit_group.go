@@ -20,6 +20,9 @@ func inLimitGroup(p *allocator.Policy) bool {
 // updateLimitGroups updates the bucket lists of the limit groups when a bucket's policy changes. The lists are
 // derived from the policies, and are not part of a snapshot.
 func (s *stock) updateLimitGroups(bucketNo uint32, before, after *allocator.Policy) {
+	if s.at(bucketNo).isAnchor {
+		s.groupSpellings.update(before, after)
+	}
 	if inLimitGroup(before) == inLimitGroup(after) && before.LimitGroup == after.LimitGroup {
 		return
 	}

@@ -34,8 +34,7 @@ type BulkRequest struct {
 	// Paused pauses the SKUs if it points to true, and resumes them if it points to false.
 	Paused *bool `json:"paused,omitzero"`
 	// Rules is a policy update for each SKU, as a JSON merge patch. It accepts the fields of PATCH
-	// /v1/skus/{sku} except "components", "metadata" and "tracked". A SaleStartsAt more than a minute in the
-	// past is rejected.
+	// /v1/skus/{sku} except "components", "metadata" and "tracked".
 	Rules json.RawMessage `json:"rules,omitempty"`
 	// Delta is the number of units to add to each SKU, or a negative number to remove units. It requires an
 	// Idempotency-Key.
@@ -153,14 +152,14 @@ type BulkResult struct {
 	UnshippedUnits int64 `json:"unshipped_units,omitzero"`
 	// Objections lists the objections that would reject the change or the undo. It is set only in a dry run.
 	Objections []Objection `json:"objections,omitempty"`
-	// Warning says that the change or the undo does nothing, or more than you probably meant. For example, it selects no
-	// SKU, or admits waiting buyers as in [OpeningCheck]. The text is for people, and can change.
+	// Warning describes an effect of the change or the undo that you should know about. For example, it admits waiting buyers
+	// as in [OpeningCheck]. The text is for people, and can change.
 	Warning string `json:"warning,omitempty"`
 	// Unchecked reports whether a dry run could not check one of its effects, which Warning then names.
 	Unchecked bool `json:"unchecked,omitzero"`
-	// Divergence is [OpeningCheck.Divergence] for the change or the undo. It is set only in a dry run.
+	// Divergence is [OpeningCheck.Divergence] for the change or the undo. It is empty in a retry.
 	Divergence string `json:"divergence,omitempty"`
-	// OldWaitlist is [OpeningCheck.OldWaitlist] for the change or the undo. It is set only in a dry run.
+	// OldWaitlist is [OpeningCheck.OldWaitlist] for the change or the undo. It is empty in a retry.
 	OldWaitlist string `json:"old_waitlist,omitempty"`
 	// PendingShards lists the shards that did not acknowledge a policy change, pause or resume in time. The
 	// change is durable and reaches them when they are reachable again. It is set only in the response to such a

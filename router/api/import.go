@@ -138,8 +138,6 @@ const (
 	ImportWarningOldWaitlist = "old-waitlist"
 	// ImportWarningWaitlistServedFirst means that the import adds units to SKUs that have a waitlist.
 	ImportWarningWaitlistServedFirst = "waitlist-served-first"
-	// ImportWarningSimilarLimitGroup means that the name of a row's limit group differs from another one only in case.
-	ImportWarningSimilarLimitGroup = "similar-limit-group"
 	// ImportWarningRecentCount means that a restock has no time, although its SKU was counted in the last 24 hours.
 	ImportWarningRecentCount = "recent-count"
 	// ImportWarningIncludedInCount means that a restock leaves the stock on hand unchanged, because a later count has

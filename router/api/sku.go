@@ -280,8 +280,8 @@ type Effect struct {
 	// change is durable and reaches them when they are reachable again. It is set only in the response to such a
 	// change.
 	PendingShards []int `json:"pending_shards,omitempty"`
-	// Warning says that the change did nothing, or more than you probably meant, and what to do. It is set only in the
-	// response to a change of a SKU. The text is for people, and can change.
+	// Warning describes an effect of the change that you should know about. It is set only in the response to that
+	// change. The text is for people, and can change.
 	Warning string `json:"warning,omitempty"`
 }
 

@@ -2,9 +2,12 @@ package bulk
 
 import (
 	"context"
+	"slices"
 
+	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/plan"
 )
 
 // actionRunner implements the transitions of a step for one kind of change.
@@ -31,8 +34,8 @@ type actionReverter interface {
 	cancelPlan(ctx context.Context, t *skuTask) error
 	// revert moves a changed step to reverted. It returns an error if that would override a later change.
 	revert(ctx context.Context, t *skuTask) error
-	// forecastRevert applies to a forecast what revert would do, and returns the rejection that revert would return.
-	forecastRevert(f *forecast, s *step) error
+	// planRevert adds to a reversal what revert would do. It returns the error if revert would override a later change.
+	planRevert(u *reversal, s *step) error
 }
 
 // undoableAction is a kind of change that a job both applies and undoes.
@@ -42,10 +45,16 @@ type undoableAction interface {
 }
 
 // actionRunner returns the implementation of the job's action for one round.
-func (j *job) actionRunner(ctx context.Context, round []*skuTask) actionRunner {
+func (j *job) actionRunner(ctx context.Context, req *api.BulkRequest, round []*skuTask) actionRunner {
 	switch a := &j.header.Action; {
 	case a.SoldBefore != 0:
-		return shipAction{j.router, min(a.SoldBefore, j.startedAt), a.HappenedAt}
+		return shipAction{
+			router:     j.router,
+			soldBefore: min(a.SoldBefore, j.startedAt),
+			happenedAt: a.HappenedAt,
+			namesSKUs:  req.SKUs != nil,
+			selection:  j.skus,
+		}
 	case a.Delete:
 		return deleteAction{j.newDeleter(ctx, round)}
 	default:
@@ -64,7 +73,7 @@ func (j *job) actionReverter(ctx context.Context, round []*skuTask) actionRevert
 func (j *job) undoableAction() undoableAction {
 	switch a := &j.header.Action; {
 	case a.Paused != nil:
-		return editAction{j.router, pauseEdit{j.router, j.id, *a.Paused}}
+		return editAction{j, pauseEdit{j.router, j.id, *a.Paused}}
 	case a.Delta != 0:
 		return deltaAction{
 			router:        j.router,
@@ -77,7 +86,8 @@ func (j *job) undoableAction() undoableAction {
 			undoStartedAt: j.undoStartedAt,
 		}
 	default:
-		return editAction{j.router, rulesEdit{j.router, j.id, a.Rules}}
+		rules, _ := ParseRules(a.Rules) // The first attempt has validated them.
+		return editAction{j, rulesEdit{j.router, j.id, rules}}
 	}
 }
 
@@ -86,10 +96,29 @@ type shipAction struct {
 	router     *router.Router
 	soldBefore api.Time // It is not in the future, because a repeated command would then include newer sales.
 	happenedAt api.Time
+	namesSKUs  bool     // The request lists its SKUs by name.
+	selection  []string // It is sorted.
 }
 
-func (shipAction) plan(_ context.Context, t *skuTask) error {
-	t.step.State = stepPlanned
+// plan skips a bundle, whose sold units belong to its components. It rejects a bundle that the request has named without them.
+func (a shipAction) plan(ctx context.Context, t *skuTask) error {
+	anchor, err := a.router.ReadAtAnchor(ctx, t.sku)
+	if err != nil {
+		return err
+	}
+	components, _ := router.ComponentsAndMetadata(&anchor)
+	missing := slices.DeleteFunc(components, func(c api.Component) bool {
+		_, isSelected := slices.BinarySearch(a.selection, c.SKU)
+		return isSelected
+	})
+	switch {
+	case !anchor.Policy.IsBundle:
+		t.step.State = stepPlanned
+	case a.namesSKUs && len(missing) > 0:
+		t.reject(codedError(allocator.CodeSKUHasComponents, plan.ExplainNoEffectOnBundle(t.sku, missing, plan.SoldUnits)))
+	default:
+		t.step.State = stepUnchanged
+	}
 	return nil
 }
 

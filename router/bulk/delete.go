@@ -7,6 +7,7 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/plan"
 )
 
 // maxConcurrentDeletes limits the deletes of one round that run at the same time. Each of them reads all shards, and
@@ -57,6 +58,7 @@ func (index bundleIndex) bundleByComponent() map[string]string {
 // deleter deletes the SKUs of one round. It reads the bundles once for all of them, and is safe for concurrent use.
 type deleter struct {
 	router            *router.Router
+	allowed           plan.Allowed
 	slots             chan struct{}
 	bundleByComponent map[string]string
 	bundlesErr        error // The error with which the bundles could not be read. No SKU is deleted then.
@@ -66,6 +68,7 @@ func (j *job) newDeleter(ctx context.Context, round []*skuTask) deleter {
 	bundles, err := j.readBundlesIfDeleting(ctx, round)
 	return deleter{
 		router:            j.router,
+		allowed:           j.header.allowed(),
 		slots:             make(chan struct{}, maxConcurrentDeletes),
 		bundleByComponent: bundles.bundleByComponent(),
 		bundlesErr:        err,
@@ -85,10 +88,12 @@ func (d deleter) deleteIf(ctx context.Context, sku string, check func(stock *rou
 		if err := check(stock, bundle); err != nil {
 			return err
 		}
-		if err := stock.CheckDeletable(); err != nil || bundle == "" {
-			return err
-		}
-		return &router.ComponentInUse{SKU: stock.Anchor.SKU, Bundle: allocator.SKU(bundle)}
+		return d.router.CheckDeletion(stock, d.allowed, func() error {
+			if bundle == "" {
+				return nil
+			}
+			return &router.ComponentInUse{SKU: stock.Anchor.SKU, Bundle: allocator.SKU(bundle)}
+		})
 	})
 }
 

@@ -104,8 +104,8 @@ func (a deltaAction) revert(ctx context.Context, t *skuTask) error {
 	return err
 }
 
-func (a deltaAction) forecastRevert(f *forecast, s *step) error {
-	return a.opposite(movementTime(a.happenedAt, s.At)).forecast(f) // A planned step has the time of its plan.
+func (a deltaAction) planRevert(u *reversal, s *step) error {
+	return a.opposite(movementTime(a.happenedAt, s.At)).addTo(u) // A planned step has the time of its plan.
 }
 
 // send restocks a SKU if delta is positive, and adjusts it otherwise.

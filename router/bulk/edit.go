@@ -5,13 +5,14 @@ import (
 
 	"stockade/allocator"
 	"stockade/router"
+	"stockade/router/plan"
 )
 
 // skuEdit is a change that raises the public version of a SKU. Its methods get the SKU as its anchor has just reported
 // it. Their commands must require that version, which makes the check and the change atomic.
 type skuEdit interface {
-	// plan stores the previous values in the step. It reports whether the SKU needs the change.
-	plan(sku *allocator.BucketReport, s *step) (needed bool, err error)
+	// plan stores the previous values in the step. It returns nil if the SKU needs no change.
+	plan(sku *plan.State, s *step) (*plan.Change, error)
 	// send sends the command that makes the change.
 	send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChangeResult, error)
 	// wasApplied reports whether the plan took effect, for a SKU that no longer has the planned version.
@@ -20,34 +21,44 @@ type skuEdit interface {
 	isReverted(sku *allocator.BucketReport, s *step) bool
 	// checkRevert returns an error if restoring the previous values would override a later change.
 	checkRevert(sku *allocator.BucketReport, s *step) error
-	// forecastRevert restores the previous values in a forecast.
-	forecastRevert(f *forecast, s *step) error
+	// planRevert adds the previous values to a reversal.
+	planRevert(u *reversal, s *step) error
 	// sendRevert sends the command that restores the previous values.
 	sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChangeResult, error)
 }
 
 // editAction is the action for an edit.
 type editAction struct {
-	router *router.Router
-	edit   skuEdit
+	job  *job
+	edit skuEdit
 }
 
 func (a editAction) plan(ctx context.Context, t *skuTask) error {
-	sku, err := a.router.ReadAtAnchor(ctx, t.sku)
+	sku, err := a.job.router.ReadAtAnchor(ctx, t.sku)
 	if err != nil {
 		return err
 	}
-	plan := step{SKUIndex: t.index, State: stepPlanned, PlanVersion: sku.Policy.PublicVersion(), Incarnation: sku.Policy.Incarnation}
-	needed, err := a.edit.plan(&sku, &plan)
-	switch {
-	case err != nil:
+	before := a.job.router.AnchorState(&sku)
+	planned := step{SKUIndex: t.index, State: stepPlanned, PlanVersion: before.Version, Incarnation: before.Incarnation}
+	change, err := a.edit.plan(before, &planned)
+	if err != nil {
 		return err
-	case needed:
-		t.step = plan
-		t.skuAtPlanTime = &sku
-	default:
-		t.step = step{SKUIndex: t.index, State: stepUnchanged}
 	}
+	if change == nil {
+		t.step = step{SKUIndex: t.index, State: stepUnchanged}
+		return nil
+	}
+	// The job's start is the time of every attempt, so that a retry after the start of a sale meets no objection.
+	change.Allowed = a.job.header.allowed()
+	p, err := a.job.router.PlanChange(ctx, router.PlanItem{Before: before, Change: change}, a.job.startedAt)
+	if err != nil {
+		return err
+	}
+	if len(p.Objections) > 0 {
+		return router.PlanError(p)
+	}
+	t.step = planned
+	t.skuAtPlanTime = &sku
 	return nil
 }
 
@@ -57,7 +68,7 @@ func (a editAction) apply(ctx context.Context, t *skuTask) error {
 
 func (a editAction) cancelPlan(ctx context.Context, t *skuTask) error {
 	return a.sendOrResolvePlan(ctx, t, stepPending, func(ctx context.Context, sku *allocator.BucketReport) (router.SKUChangeResult, error) {
-		return putPolicy(ctx, a.router, sku, "", router.SettingsAsPatch(sku)) // This raises only the version.
+		return putPolicy(ctx, a.job.router, sku, "", router.SettingsAsPatch(sku)) // This raises only the version.
 	})
 }
 
@@ -66,7 +77,7 @@ func (a editAction) cancelPlan(ctx context.Context, t *skuTask) error {
 func (a editAction) sendOrResolvePlan(ctx context.Context, t *skuTask, next stepState,
 	send func(context.Context, *allocator.BucketReport) (router.SKUChangeResult, error),
 ) error {
-	err := retryWithFreshSKU(ctx, a.router, t, func(sku *allocator.BucketReport) error {
+	err := retryWithFreshSKU(ctx, a.job.router, t, func(sku *allocator.BucketReport) error {
 		switch {
 		case sku.Policy.Incarnation != t.step.Incarnation:
 			t.step.State = stepPending
@@ -96,7 +107,7 @@ func (a editAction) resolveOutdatedPlan(ctx context.Context, t *skuTask, sku *al
 	case err != nil:
 		return err
 	case applied:
-		t.shardAcks = a.router.AwaitPolicyPropagation(ctx, sku)
+		t.shardAcks = a.job.router.AwaitPolicyPropagation(ctx, sku)
 		t.step.State = stepChanged
 	default:
 		t.step.State = stepPending
@@ -105,7 +116,7 @@ func (a editAction) resolveOutdatedPlan(ctx context.Context, t *skuTask, sku *al
 }
 
 func (a editAction) revert(ctx context.Context, t *skuTask) error {
-	return retryWithFreshSKU(ctx, a.router, t, func(sku *allocator.BucketReport) error {
+	return retryWithFreshSKU(ctx, a.job.router, t, func(sku *allocator.BucketReport) error {
 		needed, err := a.needsRevert(sku, &t.step)
 		switch {
 		case err != nil:
@@ -118,19 +129,19 @@ func (a editAction) revert(ctx context.Context, t *skuTask) error {
 			}
 			t.shardAcks = result.Effect
 		default:
-			t.shardAcks = a.router.AwaitPolicyPropagation(ctx, sku)
+			t.shardAcks = a.job.router.AwaitPolicyPropagation(ctx, sku)
 		}
 		t.step.State = stepReverted
 		return nil
 	})
 }
 
-func (a editAction) forecastRevert(f *forecast, s *step) error {
-	needed, err := a.needsRevert(f.stock.Anchor, s)
+func (a editAction) planRevert(u *reversal, s *step) error {
+	needed, err := a.needsRevert(u.stock.Anchor, s)
 	if !needed {
 		return err
 	}
-	return a.edit.forecastRevert(f, s)
+	return a.edit.planRevert(u, s)
 }
 
 // needsRevert reports whether an undo must restore the previous values of a SKU. It returns false and an error if the

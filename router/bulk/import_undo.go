@@ -45,7 +45,7 @@ func (r importReverter) oppositeOfDelivery(s *step) oppositeMovement {
 }
 
 func (r importReverter) policyEdit() editAction {
-	return editAction{r.router, rulesEdit{router: r.router}}
+	return editAction{r.job, rulesEdit{router: r.router}}
 }
 
 func (r importReverter) cancelPlan(ctx context.Context, t *skuTask) error {
@@ -135,27 +135,27 @@ func (r importReverter) revert(ctx context.Context, t *skuTask) error {
 	return nil
 }
 
-func (r importReverter) forecastRevert(f *forecast, s *step) error {
+func (r importReverter) planRevert(u *reversal, s *step) error {
 	if s.Row.Creates {
-		return r.forecastDeleteOrKeep(f, s)
+		return r.planDeleteOrKeep(u, s)
 	}
-	stockErr := r.forecastStock(f, s)
+	stockErr := r.planRevertOfStock(u, s)
 	if s.After == "" {
 		return stockErr
 	}
-	return cmp.Or(stockErr, r.policyEdit().forecastRevert(f, s))
+	return cmp.Or(stockErr, r.policyEdit().planRevert(u, s))
 }
 
-func (r importReverter) forecastStock(f *forecast, s *step) error {
-	switch anchor := f.stock.Anchor; {
+func (r importReverter) planRevertOfStock(u *reversal, s *step) error {
+	switch anchor := u.stock.Anchor; {
 	case s.Row.Delivered != 0:
-		return r.oppositeOfDelivery(s).forecast(f)
+		return r.oppositeOfDelivery(s).addTo(u)
 	case s.Row.Counts:
 		needed, err := r.countNeedsRevert(anchor, s)
 		if !needed {
 			return err
 		}
-		f.addUnits(int64(s.Row.CountsBefore.Correction - anchor.Counts.Correction))
+		u.change.RevertedUnits = int64(s.Row.CountsBefore.Correction - anchor.Counts.Correction)
 	}
 	return nil
 }
@@ -298,20 +298,20 @@ func (r importReverter) keep(ctx context.Context, t *skuTask) error {
 	return nil
 }
 
-func (r importReverter) forecastDeleteOrKeep(f *forecast, s *step) error {
+func (r importReverter) planDeleteOrKeep(u *reversal, s *step) error {
 	switch {
-	case wasCreatedAgain(f.stock.Anchor, s):
+	case wasCreatedAgain(u.stock.Anchor, s):
 		return nil
-	case s.Row.Kept && !f.paused:
-		return resumedAfterUndoError(f.sku())
+	case s.Row.Kept && !u.stock.Anchor.Policy.Paused:
+		return resumedAfterUndoError(u.change.SKU)
 	}
-	f.setPaused(true)
-	err := checkUnused(f.stock, f.containingBundle, s)
-	f.deleted = err == nil
-	if !f.deleted && !s.Row.Kept && s.Row.Delivered != 0 {
+	u.change.Paused = new(true)
+	err := checkUnused(u.stock, u.containingBundle, s)
+	u.change.Delete = err == nil
+	if !u.change.Delete && !s.Row.Kept && s.Row.Delivered != 0 {
 		opposite := r.oppositeOfDelivery(s)
-		opposite.skuExistedAt = api.Time(f.stock.Anchor.Created) // A planned row has an earlier time.
-		_ = opposite.forecast(f)                                 // Like keep, ignore a rejection.
+		opposite.skuExistedAt = api.Time(u.stock.Anchor.Created) // A planned row has an earlier time.
+		_ = opposite.addTo(u)                                    // Like keep, ignore a rejection.
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/router/plan"
 )
 
 // job is a node's copy of a bulk job. Shard 0 stores the job as a list of entries, and the copy is the result of
@@ -52,6 +53,16 @@ type jobHeader struct {
 	// Fingerprint is a hash of a bulk request. For an import, it is the random idempotency key of the commands.
 	Fingerprint string `json:"fingerprint"`
 	Action
+	// Allow is the parameter allow of the first attempt. It is empty in the jobs of formats 6 to 11, which meet no objection.
+	Allow string `json:"allow,omitempty"`
+}
+
+// allowed returns the objections that the job overrides.
+func (h *jobHeader) allowed() plan.Allowed {
+	if h.Allow == "" {
+		return api.ObjectionCodes()
+	}
+	return plan.ParseAllowed(h.Allow)
 }
 
 // stepState is the progress of a job for one SKU. The package comment shows the transitions.

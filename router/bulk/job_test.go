@@ -19,7 +19,7 @@ import (
 func TestStoredNames(t *testing.T) {
 	e := jobEntry{
 		AttemptID: "a", SKUs: []string{"mug"}, StartsUndo: true,
-		Header: &jobHeader{"f", Action{Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, SoldBefore: 3, Delete: true, Import: true, Reference: "r"}},
+		Header: &jobHeader{Fingerprint: "f", Action: Action{Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, SoldBefore: 3, Delete: true, Import: true, Reference: "r"}},
 		Steps: []step{
 			{SKUIndex: 1, State: stepPlanned, PlanVersion: 2, Incarnation: 3, Before: `{"low_at":null}`, After: `{"low_at":1}`, At: 4},
 			{State: stepRejected, Code: "c", Detail: "d"}, {State: stepChanged}, {State: stepUnchanged},

@@ -71,12 +71,12 @@ func (m oppositeMovement) send(ctx context.Context, r *router.Router, sku string
 	return err
 }
 
-// forecast applies to a forecast what send would do, and returns the rejection that send would return.
-func (m oppositeMovement) forecast(f *forecast) error {
-	anchor := f.stock.Anchor
+// addTo adds to a reversal what send would do, and returns the rejection that send would return.
+func (m oppositeMovement) addTo(u *reversal) error {
+	anchor := u.stock.Anchor
 	if at := m.timeFor(anchor); lastCountTime(anchor) >= at || api.Time(anchor.Created) > at {
-		return countedAfterChangeError(f.sku())
+		return countedAfterChangeError(u.change.SKU)
 	}
-	f.addUnits(-m.originalDelta)
+	u.change.RevertedUnits -= m.originalDelta
 	return nil
 }

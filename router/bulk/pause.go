@@ -5,6 +5,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router"
+	"stockade/router/plan"
 )
 
 // pauseEdit pauses or resumes a SKU. The anchor records the last pause or resume, so other edits do not affect the
@@ -15,8 +16,11 @@ type pauseEdit struct {
 	paused bool
 }
 
-func (e pauseEdit) plan(sku *allocator.BucketReport, _ *step) (bool, error) {
-	return sku.Policy.Paused != e.paused, nil
+func (e pauseEdit) plan(sku *plan.State, _ *step) (*plan.Change, error) {
+	if sku.Paused == e.paused {
+		return nil, nil
+	}
+	return &plan.Change{SKU: sku.SKU, Paused: &e.paused}, nil
 }
 
 func (e pauseEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChangeResult, error) {
@@ -45,8 +49,8 @@ func (e pauseEdit) checkRevert(sku *allocator.BucketReport, s *step) error {
 	return nil
 }
 
-func (e pauseEdit) forecastRevert(f *forecast, _ *step) error {
-	f.setPaused(!e.paused)
+func (e pauseEdit) planRevert(u *reversal, _ *step) error {
+	u.change.Paused = new(!e.paused)
 	return nil
 }
 

@@ -1,205 +1,250 @@
 package bulk
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/plan"
+	"stockade/router/policy"
 )
 
-var errSKUNotFound = &router.Rejection{Code: allocator.CodeSKUNotFound}
+// Preview passes a bulk change to the planner before any SKU is changed. It serves the dry run, the check and the change itself.
+type Preview struct {
+	Router  *router.Router
+	Action  Action
+	Allowed plan.Allowed
+	// IsDryRun asks for all notes. The change itself reads only what its objections and its response need.
+	IsDryRun bool
+	// UnknownExclusions returns the excluded names that no SKU has. It may be nil.
+	UnknownExclusions func(context.Context) ([]string, error)
 
-// forecast is the state that a SKU would have after a change or an undo. It starts as the current state.
-type forecast struct {
-	router           *router.Router
-	stock            *router.Stock // The current state.
-	containingBundle string        // A bundle that contains the SKU after the undo, or "".
-	earlierShortfall int64         // The shortfall that an earlier attempt of the undo has caused.
-
-	policy       api.PatchSKURequest
-	paused       bool
-	stoppedSince api.Time // The time at which all sales were stopped, or zero.
-	addedUnits   int64    // The change of the units on hand.
-	deleted      bool
-	changed      bool
+	rules     policy.Patch
+	isCheck   bool // A selection of one name that does not exist is planned as the PUT that creates the SKU.
+	summary   plan.Summary
+	readErr   error // The error of a read that no objection needed. The notes are then incomplete.
+	now       api.Time
+	shipments *api.ShipmentReport
+	short     shortfalls
 }
 
-func newForecast(r *router.Router, stock *router.Stock) *forecast {
-	return &forecast{
-		router:       r,
-		stock:        stock,
-		policy:       router.SettingsAsPatch(stock.Anchor),
-		paused:       stock.Anchor.Policy.Paused,
-		stoppedSince: r.SalesStoppedSince(),
-	}
-}
+// These are the policy fields that the planner's objections and notes depend on.
+var (
+	scheduleFields = []string{"sale_starts_at", "draw_seconds", "sale_ends_at", "require_token"}
+	groupFields    = []string{"limit_group", "max_per_buyer"}
+)
 
-func (f *forecast) sku() string { return string(f.stock.Anchor.SKU) }
-
-func (f *forecast) setPaused(paused bool) {
-	f.paused = paused
-	f.changed = true
-}
-
-func (f *forecast) addUnits(units int64) {
-	f.addedUnits += units
-	f.changed = true
-}
-
-// setPolicy replaces the policy. Like a real change, it rejects an end within a scheduled draw, and a safety stock that
-// the available units cannot supply.
-func (f *forecast) setPolicy(policy api.PatchSKURequest) error {
-	if errs := f.router.ValidateSaleEnd(&policy.PolicyRequest); len(errs) > 0 {
-		return &router.Invalid{Errors: errs}
-	}
-	needed := policy.SafetyStock - f.policy.SafetyStock
-	if available := f.availableInStock(); needed > available {
-		return &router.Rejection{
-			Code:      allocator.CodeTooFewAvailableToRemove,
-			SKU:       f.stock.Anchor.SKU,
-			Requested: allocator.Quantity(needed),
-			Available: allocator.Quantity(available),
-		}
-	}
-	f.policy = policy
-	f.changed = true
-	return nil
-}
-
-// freeUnits returns the units on hand that are neither reserved, committed nor safety stock. It is negative if units
-// are backordered or missing.
-func (f *forecast) freeUnits() int64 {
-	anchor := f.stock.Anchor
-	releasedSafetyStock := int64(anchor.Policy.SafetyStock) - f.policy.SafetyStock
-	return int64(f.stock.AvailableOrInTransit()-anchor.NotInWarehouse) + f.addedUnits + releasedSafetyStock
-}
-
-// shortfall returns the units that are missing after the undo, because it removes them or has already removed them.
-func (f *forecast) shortfall() int64 {
-	stillMissing := min(f.earlierShortfall, f.stock.TotalLevels().Short)
-	return max(0, min(stillMissing-f.addedUnits, -f.freeUnits()))
-}
-
-func (f *forecast) availableInStock() int64 { return max(0, f.freeUnits()) }
-
-// isOpen reports whether the SKU accepts reservations. It ignores a stop of all sales, which is temporary.
-func (f *forecast) isOpen() bool {
-	now := api.TimeOf(f.stock.AsOf)
-	inSaleWindow := now >= f.policy.SaleStartsAt && (f.policy.SaleEndsAt == 0 || now < f.policy.SaleEndsAt)
-	return inSaleWindow && !f.paused && !f.deleted
-}
-
-// unitsOnSale returns the units that buyers can reserve, including backorders.
-func (f *forecast) unitsOnSale() int64 {
-	if !f.isOpen() {
-		return 0
-	}
-	return f.reservableUnits()
-}
-
-// reservableUnits returns the SKU's own units that buyers can reserve while its sale is open. It returns 0 if only the
-// SKU's anchor was read.
-func (f *forecast) reservableUnits() int64 {
-	if policy := &f.stock.Anchor.Policy; policy.IsBundle || policy.Untracked || len(f.stock.Cut) == 0 {
-		return 0
-	}
-	return max(0, f.freeUnits()+f.policy.BackorderLimit)
-}
-
-// undoPreview adds up the forecasts for the SKUs of an undo.
-type undoPreview struct {
-	router    *router.Router
-	progress  *Progress
-	openings  openings
-	remaining int         // The number of SKUs in the later rounds.
-	bundles   bundleIndex // The bundles after the rounds so far. It is nil if the undo deletes no SKU.
-}
-
-func newUndoPreview(r *router.Router, skus []string, progress *Progress) *undoPreview {
-	progress.Begin(skus)
-	progress.Result.GoesOnSale = &api.GoesOnSale{Examples: []api.UnitsOnSale{}}
-	return &undoPreview{router: r, progress: progress, remaining: len(skus)}
-}
-
-// addRound reads some SKUs and adds their forecasts to the result. revert changes the forecast for skus[i], which is
-// nil if the SKU does not exist, and returns the error with which the undo would reject the SKU.
-func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i int, f *forecast) error) error {
-	forecasts := make(map[string]*forecast, len(skus))
-	bundleByComponent := p.bundles.bundleByComponent()
-	err := router.Retry(ctx, func() error {
-		return p.router.ForEachStock(ctx, asSKUNames(skus), func(stock *router.Stock) {
-			f := newForecast(p.router, stock)
-			f.containingBundle = bundleByComponent[f.sku()]
-			forecasts[f.sku()] = f
-		})
-	})
-	if err != nil {
+// Plan plans the change of the selected SKUs. It returns an error if the rules are invalid, or if an objection depends on a read that
+// has failed.
+func (p *Preview) Plan(ctx context.Context, skus []string) (err error) {
+	if p.rules, err = ParseRules(p.Action.Rules); err != nil {
 		return err
 	}
-	short := make(shortfalls)
-	for i, sku := range skus {
-		f := forecasts[sku]
-		if err := revert(i, f); err != nil {
-			p.progress.addError(sku, err)
-		} else {
-			p.progress.addDone(sku, f != nil && f.changed)
-		}
-		if f != nil && f.changed {
-			p.addEffects(f)
-		}
-		if f != nil && !f.deleted {
-			short.set(sku, f.shortfall())
+	p.now = api.TimeOf(p.Router.LogTime())
+	p.summary.IsPreview = p.IsDryRun
+	p.short = make(shortfalls)
+	if err := p.checkExclusions(ctx); err != nil || !p.needsStates() {
+		return err
+	}
+	for round := range slices.Chunk(skus, skusPerRound) {
+		if err := p.planRound(ctx, round, p.isCheck && len(skus) == 1); err != nil {
+			p.readErr = err
+			return p.errorIfNeeded(err)
 		}
 	}
-	short.report(ctx, p.router, p.progress)
-	err = router.Retry(ctx, func() error { return p.openings.finishRound(ctx, p.router) })
-	p.progress.Result.Warning = p.openings.report.Document().Warning
-	p.progress.Result.OldWaitlist = p.openings.waitlists.Warning()
-	p.remaining -= len(skus)
-	if p.remaining == 0 { // A limit group can span several rounds.
-		p.progress.Result.Divergence = p.openings.describeDivergences(ctx, p.router)
+	objections, err := p.Router.CheckGroupSpellings(ctx, &p.summary.Groups)
+	p.summary.AddObjections(objections)
+	if err == nil && (p.IsDryRun || p.readErr == nil) {
+		p.summary.Divergence = plan.SummarizeDivergences(p.Router.FindDivergences(ctx, &p.summary.Groups))
 	}
 	return err
 }
 
-func asSKUNames(skus []string) []allocator.SKU {
-	names := make([]allocator.SKU, len(skus))
-	for i, sku := range skus {
-		names[i] = allocator.SKU(sku)
-	}
-	return names
-}
-
-// addEffects adds what the undo does to one SKU, even if it rejects another part of the SKU's change.
-func (p *undoPreview) addEffects(after *forecast) {
-	before := newForecast(p.router, after.stock)
-	p.openings.add(before, after)
-	result := &p.progress.Result
+// Check is Plan for POST /v1/bulk/check, whose response has no field for an incomplete result. It therefore fails if a read has
+// failed, unless the rules let no buyer reserve.
+func (p *Preview) Check(ctx context.Context, skus []string) (api.OpeningCheck, error) {
+	p.IsDryRun = true
+	p.isCheck = true
+	err := p.Plan(ctx, skus)
+	check := p.summary.OpeningCheck()
 	switch {
-	case after.deleted:
-		result.Deleted++
-		delete(p.bundles, after.sku())
-	case p.bundles[after.sku()] != nil:
-		p.bundles[after.sku()] = after.policy.Components
+	case err != nil || p.readErr == nil:
+		return check, err
+	case p.Action.Rules == "" || p.rules.Sets(scheduleFields...):
+		return check, p.readErr
 	}
-	policy := &after.stock.Anchor.Policy
-	if policy.IsBundle || policy.Untracked {
-		if after.isOpen() && !before.isOpen() {
-			addUnitsOnSale(result.GoesOnSale, api.UnitsOnSale{SKU: after.sku()})
+	check.Divergence = plan.GroupsNotCompared
+	return check, nil
+}
+
+// isEmergency reports whether the action is a pause, a loss or a shipment, or only ends or postpones sales. Such an action must
+// work while a shard is unreachable.
+func (p *Preview) isEmergency() bool {
+	a := &p.Action
+	postpones := p.rules.Values.SaleStartsAt > p.now && !p.rules.Sets("draw_seconds", "require_token", "limit_group")
+	return a.pauses() || a.Delta < 0 || a.SoldBefore != 0 || p.endsSales() || postpones
+}
+
+func (p *Preview) endsSales() bool {
+	end := p.rules.Values.SaleEndsAt
+	return end != 0 && end <= p.now && !p.rules.Sets("limit_group")
+}
+
+// needsStates reports whether the planner can find anything that the caller needs.
+func (p *Preview) needsStates() bool {
+	if p.Action.Rules == "" {
+		return !p.Action.pauses()
+	}
+	return (p.rules.Sets(scheduleFields...) || p.rules.Sets(groupFields...)) && (p.IsDryRun || !p.endsSales())
+}
+
+// errorIfNeeded returns the error of a read, unless the action can continue without it. The rounds of the change check each SKU
+// again, so an emergency action then reaches the SKUs of the other shards.
+func (p *Preview) errorIfNeeded(err error) error {
+	mayMeetObjection := p.Action.Delete || p.Action.resumes() || p.rules.Sets("sale_starts_at", "draw_seconds", "limit_group")
+	if !mayMeetObjection || p.isEmergency() {
+		return nil
+	}
+	return err
+}
+
+func (p *Preview) checkExclusions(ctx context.Context) error {
+	if p.UnknownExclusions == nil || p.isEmergency() || p.Allowed.Has(api.ObjectionUnknownExclusion) {
+		return nil
+	}
+	unknown, err := p.UnknownExclusions(ctx)
+	if len(unknown) > 0 {
+		p.summary.AddObjections([]api.Objection{plan.UnknownExclusions(unknown)})
+	}
+	return err
+}
+
+// planRound adds some SKUs to the summary.
+func (p *Preview) planRound(ctx context.Context, skus []string, mayCreate bool) error {
+	stocks, err := p.readStocks(ctx, skus)
+	if err != nil {
+		return err
+	}
+	var items []router.PlanItem
+	for _, stock := range stocks {
+		before := p.Router.StateOf(stock)
+		if change, isValid := p.changeOf(before.SKU, before.Settings); isValid {
+			items = append(items, router.PlanItem{Before: before, Change: change})
 		}
-	} else if units := after.unitsOnSale() - before.unitsOnSale(); units > 0 {
-		addUnitsOnSale(result.GoesOnSale, api.UnitsOnSale{SKU: after.sku(), Units: units})
+	}
+	if mayCreate && len(stocks) == 0 && p.Action.Rules != "" {
+		if change, isValid := p.changeOf(skus[0], api.PatchSKURequest{}); isValid {
+			items = append(items, router.PlanItem{Change: change})
+		}
+	}
+	if err := p.readShippedUnits(ctx, items); err != nil {
+		return err
+	}
+	plans, err := p.Router.PlanChanges(ctx, items, p.now)
+	for i := range plans {
+		p.add(&plans[i])
+	}
+	return err
+}
+
+// readStocks reads the SKUs that exist. Most objections need only the anchor shards, so it continues with those if another shard
+// is unreachable. An emergency action waits only briefly for the others.
+func (p *Preview) readStocks(ctx context.Context, skus []string) ([]*router.Stock, error) {
+	var stocks []*router.Stock
+	add := func(stock *router.Stock) { stocks = append(stocks, stock) }
+	if p.readErr == nil {
+		readCtx := ctx
+		if p.isEmergency() && !p.IsDryRun {
+			var cancel context.CancelFunc
+			readCtx, cancel = context.WithTimeout(ctx, p.Router.DefaultTimeout()/4)
+			defer cancel()
+		}
+		p.readErr = p.Router.ForEachStock(readCtx, router.AsSKUs(skus), add)
+		if p.readErr == nil {
+			return stocks, nil
+		}
+	}
+	stocks = nil
+	err := p.Router.ForEachAnchor(ctx, router.AsSKUs(skus), add)
+	return stocks, err
+}
+
+// changeOf returns the planner's form of the action for a SKU with the given policy. isValid is false if the rules do not fit
+// that policy, so that the change is going to reject the SKU.
+func (p *Preview) changeOf(sku string, settings api.PatchSKURequest) (change *plan.Change, isValid bool) {
+	a := &p.Action
+	change = &plan.Change{SKU: sku, Paused: a.Paused, Delete: a.Delete, Allowed: p.Allowed}
+	switch {
+	case a.Rules != "":
+		change.Policy = &settings
+		return change, applyAndValidate(&p.rules, &settings) == nil
+	case a.Delta != 0:
+		change.Movement = &plan.Movement{Delta: a.Delta, HappenedAt: a.HappenedAt, AllowNegative: a.AllowNegative}
+	case a.SoldBefore != 0:
+		change.Shipment = &plan.Shipment{HappenedAt: a.HappenedAt}
+	}
+	return change, true
+}
+
+// readShippedUnits completes the shipments of a dry run with the units that the shards would ship.
+func (p *Preview) readShippedUnits(ctx context.Context, items []router.PlanItem) error {
+	var shipments []*plan.Shipment
+	var names []allocator.SKU
+	for _, item := range items {
+		if p.showsShipment(item.Change, item.Before) {
+			shipments = append(shipments, item.Change.Shipment)
+			names = append(names, allocator.SKU(item.Change.SKU))
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	cutoffs := slices.Repeat([]allocator.Millis{allocator.Millis(p.Action.SoldBefore)}, len(names))
+	units, err := p.Router.PreviewShipments(ctx, names, cutoffs)
+	if err != nil {
+		return err
+	}
+	for i, shipment := range shipments {
+		shipment.Units = units[i]
+	}
+	return nil
+}
+
+// showsShipment reports whether the result describes the stock that a SKU has after its shipment.
+func (p *Preview) showsShipment(change *plan.Change, before *plan.State) bool {
+	return p.IsDryRun && change.Shipment != nil && before.Stock != nil && before.Stock.Committed > 0 && before.HasOwnStock()
+}
+
+func (p *Preview) add(planned *plan.Plan) {
+	p.summary.Add(planned)
+	if p.showsShipment(planned.Change, planned.Before) {
+		p.shipments = plan.WithShipment(p.shipments, planned.StockAfterShipment())
+	}
+	if p.IsDryRun && p.Action.mayCauseShortfall() {
+		p.short.set(planned.Change.SKU, planned.After.Shortfall()-planned.Before.Shortfall())
 	}
 }
 
-// addUnitsOnSale counts one SKU, and keeps the examples with the most units.
-func addUnitsOnSale(total *api.GoesOnSale, sku api.UnitsOnSale) {
-	total.SKUs++
-	total.Units += sku.Units
-	total.Examples = append(total.Examples, sku)
-	slices.SortStableFunc(total.Examples, func(a, b api.UnitsOnSale) int { return cmp.Compare(b.Units, a.Units) })
-	total.Examples = total.Examples[:min(len(total.Examples), maxListedSKUs)]
+// Report adds the findings to the result. The change itself reports its shortfalls when it has caused them.
+func (p *Preview) Report(ctx context.Context, progress *Progress) {
+	p.summary.AddTo(&progress.Result)
+	progress.Result.Shipments = p.shipments
+	p.short.report(ctx, p.Router, progress)
+	if p.readErr != nil && p.IsDryRun {
+		progress.AddUnchecked(p.uncheckedQuestion())
+	}
+}
+
+func (p *Preview) uncheckedQuestion() string {
+	switch a := &p.Action; {
+	case a.mayCauseShortfall():
+		return "whether this change leaves a shortfall"
+	case a.SoldBefore != 0:
+		return "which stock this change leaves"
+	case a.Delta != 0:
+		return "whether these SKUs were counted recently"
+	}
+	return "whether this change admits waiting buyers"
 }

@@ -52,7 +52,7 @@ func (p *Progress) AddWarning(warning string) {
 	p.Result.Warning = warnings.Join(p.Result.Warning, warning)
 }
 
-// AddUnchecked warns that a dry run could not answer a question, such as "whether this change leaves a shortfall".
+// AddUnchecked warns that a dry run could not check something, such as "whether this change leaves a shortfall".
 func (p *Progress) AddUnchecked(question string) {
 	p.Result.Unchecked = true
 	p.AddWarning("Stockade could not check " + question + ", because it could not read all SKUs.")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -12,6 +13,8 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/input"
+	"stockade/router/plan"
+	"stockade/router/policy"
 )
 
 // rulesEdit changes fields of a SKU's policy. It compares only the fields that it changed, so other edits do not affect
@@ -19,32 +22,34 @@ import (
 type rulesEdit struct {
 	router *router.Router
 	jobID  string
-	rules  api.MergePatch
+	rules  policy.Patch
 }
 
-func (e rulesEdit) plan(sku *allocator.BucketReport, s *step) (bool, error) {
-	before := router.SettingsAsPatch(sku)
-	after, err := patchedPolicy(sku, e.rules)
-	if err != nil {
-		return false, err
+func (e rulesEdit) plan(sku *plan.State, s *step) (*plan.Change, error) {
+	after := sku.Settings
+	if err := applyAndValidate(&e.rules, &after); err != nil {
+		return nil, err
 	}
 	// A rejection of the plan's command must hold for every attempt, but this one depends on the time.
-	if errs := e.router.ValidateSaleEnd(&after.PolicyRequest); len(errs) > 0 {
-		return false, &router.Invalid{Errors: errs}
+	if errs := plan.ValidateSaleEnd(&after.PolicyRequest, api.TimeOf(e.router.LogTime())); len(errs) > 0 {
+		return nil, &router.Invalid{Errors: errs}
 	}
-	s.Before = router.PolicyDiff(&after, &before)
-	s.After = router.PolicyDiff(&before, &after)
-	return s.After != "", nil
+	s.Before = policy.Diff(&after, &sku.Settings)
+	s.After = policy.Diff(&sku.Settings, &after)
+	if s.After == "" {
+		return nil, nil
+	}
+	return &plan.Change{SKU: sku.SKU, Policy: &after}, nil
 }
 
 // send uses an idempotency key, under which the ledger stores a rejection. Concurrent attempts then get the same
 // result.
 func (e rulesEdit) send(ctx context.Context, sku *allocator.BucketReport) (router.SKUChangeResult, error) {
-	policy, err := patchedPolicy(sku, e.rules)
-	if err != nil {
+	settings := router.SettingsAsPatch(sku)
+	if err := applyAndValidate(&e.rules, &settings); err != nil {
 		return router.SKUChangeResult{}, err
 	}
-	return putPolicy(ctx, e.router, sku, e.idempotencyKey(sku.Policy.PublicVersion()), policy)
+	return putPolicy(ctx, e.router, sku, e.idempotencyKey(sku.Policy.PublicVersion()), settings)
 }
 
 // idempotencyKey returns the idempotency key of the plan for a version of a SKU.
@@ -73,30 +78,30 @@ func (rulesEdit) checkRevert(sku *allocator.BucketReport, s *step) error {
 	return nil
 }
 
-func (rulesEdit) forecastRevert(f *forecast, s *step) error {
-	policy, err := policyWithValues(f.stock.Anchor, s.Before)
-	if err != nil {
-		return err
+func (rulesEdit) planRevert(u *reversal, s *step) error {
+	settings, err := policyWithValues(u.stock.Anchor, s.Before)
+	if err == nil {
+		u.change.Policy = &settings
 	}
-	return f.setPolicy(policy)
+	return err
 }
 
 func (e rulesEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, s *step) (router.SKUChangeResult, error) {
-	policy, err := policyWithValues(sku, s.Before)
+	settings, err := policyWithValues(sku, s.Before)
 	if err != nil {
 		return router.SKUChangeResult{}, err
 	}
-	return putPolicy(ctx, e.router, sku, "", policy)
+	return putPolicy(ctx, e.router, sku, "", settings)
 }
 
 // policyHasValues reports whether a SKU's policy already has the values of a step.
 func policyHasValues(sku *allocator.BucketReport, values api.MergePatch) bool {
 	current := router.SettingsAsPatch(sku)
 	wanted, err := policyWithValues(sku, values)
-	return err == nil && router.PolicyDiff(&current, &wanted) == ""
+	return err == nil && policy.Diff(&current, &wanted) == ""
 }
 
-// policyWithValues returns a SKU's policy with the values of a step, which come from router.PolicyDiff. Unlike a merge
+// policyWithValues returns a SKU's policy with the values of a step, which come from policy.Diff. Unlike a merge
 // patch, they replace the metadata as a whole. The error is a *router.Invalid.
 func policyWithValues(sku *allocator.BucketReport, values api.MergePatch) (api.PatchSKURequest, error) {
 	// Stockade has encoded all of this JSON itself, so no conversion can fail.
@@ -112,35 +117,37 @@ func policyWithValues(sku *allocator.BucketReport, values api.MergePatch) (api.P
 		metadata := (*jsontext.Value)(&settings.Metadata)
 		_ = metadata.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
 	}
-	if errs := append(settings.Validate(), settings.ValidateDraw()...); len(errs) > 0 {
-		return settings, &router.Invalid{Errors: errs}
-	}
-	return settings, nil
+	return settings, validatePolicy(&settings)
 }
 
 // putPolicy replaces the policy of a SKU that still has the reported version.
 func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketReport, key string,
-	policy api.PatchSKURequest,
+	settings api.PatchSKURequest,
 ) (router.SKUChangeResult, error) {
 	req := &router.PutSKURequest{SKU: string(sku.SKU), Key: key, IfMatch: sku.Policy.PublicVersion()}
-	req.PatchSKURequest = policy
+	req.PatchSKURequest = settings
 	return r.PutSKU(ctx, req)
 }
 
-// patchedPolicy returns a SKU's policy with a patch applied. The error is a *router.Invalid.
-func patchedPolicy(sku *allocator.BucketReport, patch api.MergePatch) (api.PatchSKURequest, error) {
-	settings := router.SettingsAsPatch(sku)
-	if err := ApplyRules(patch, &settings); err != nil {
-		return settings, err
-	}
-	if errs := append(settings.Validate(), settings.ValidateDraw()...); len(errs) > 0 {
-		return settings, &router.Invalid{Errors: errs}
-	}
-	return settings, nil
+// applyAndValidate applies rules to the policy of a SKU. The error is a *router.Invalid.
+func applyAndValidate(rules *policy.Patch, settings *api.PatchSKURequest) error {
+	rules.Apply(settings)
+	return validatePolicy(settings)
 }
 
-// ApplyRules applies the rules of a bulk request to a policy. The error is a *router.Invalid.
-func ApplyRules(rules api.MergePatch, policy *api.PatchSKURequest) error {
+// validatePolicy returns a *router.Invalid if the fields of a complete policy contradict each other.
+func validatePolicy(settings *api.PatchSKURequest) error {
+	if errs := append(settings.Validate(), settings.ValidateDraw()...); len(errs) > 0 {
+		return &router.Invalid{Errors: errs}
+	}
+	return nil
+}
+
+// ParseRules decodes the rules of a bulk request, which may be empty. The error is a *router.Invalid.
+func ParseRules(rules api.MergePatch) (patch policy.Patch, err error) {
+	if rules == "" {
+		return patch, nil
+	}
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal([]byte(rules), &fields) // d.Read reports any syntax error.
 	d := input.Decoder{IsMergePatch: true}
@@ -150,14 +157,14 @@ func ApplyRules(rules api.MergePatch, policy *api.PatchSKURequest) error {
 		}
 	}
 	if d.Errors == nil {
-		d.Read([]byte(rules), policy)
+		d.Read([]byte(rules), &patch.Values)
 	}
 	for i := range d.Errors {
 		*d.Errors[i].Pointer = "/rules" + *d.Errors[i].Pointer
 	}
 	if d.Errors != nil {
-		return &router.Invalid{Errors: d.Errors}
+		return patch, &router.Invalid{Errors: d.Errors}
 	}
-	router.FillPolicyDefaults(policy)
-	return nil
+	patch.Names = slices.Collect(maps.Keys(fields))
+	return patch, nil
 }

@@ -11,6 +11,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/router/plan"
 )
 
 const (
@@ -103,6 +104,9 @@ func (j *job) StoredAction() *Action {
 	return &j.header.Action
 }
 
+// HasStarted implements Change.
+func (j *job) HasStarted() bool { return j.header != nil }
+
 // IsFinished implements Change.
 func (j *job) IsFinished() bool {
 	return j.header != nil && !slices.ContainsFunc(j.steps, func(s step) bool { return s.isUnfinished() })
@@ -111,11 +115,12 @@ func (j *job) IsFinished() bool {
 func (s *step) isUnfinished() bool { return s.State == stepPending || s.State == stepPlanned }
 
 // Apply implements Change. The result includes the SKUs that earlier attempts have finished.
-func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, progress *Progress) error {
+func (j *job) Apply(ctx context.Context, req *api.BulkRequest, allowed plan.Allowed, skus []string, progress *Progress) error {
 	if j.header == nil && !selectionFits(skus) {
 		return errSelectionTooLarge
 	}
-	if err := j.storeSelectionAndHeader(ctx, &jobHeader{requestFingerprint(*req), ActionOf(req)}, skus); err != nil {
+	header := &jobHeader{Fingerprint: requestFingerprint(*req), Action: ActionOf(req), Allow: allowed.String()}
+	if err := j.storeSelectionAndHeader(ctx, header, skus); err != nil {
 		return err
 	}
 	if err := j.checkRequestMayContinue(req); err != nil { // A concurrent request may have started the job first.
@@ -128,7 +133,7 @@ func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, pr
 	}
 	progress.Begin(j.skus)
 	for _, round := range splitIntoRounds(tasks, bundles) {
-		j.applyRound(ctx, round)
+		j.applyRound(ctx, round, j.actionRunner(ctx, req, round))
 		short := make(shortfalls)
 		for _, t := range round {
 			j.reportApplied(t, progress)
@@ -182,8 +187,7 @@ func (j *job) storeSelectionAndHeader(ctx context.Context, header *jobHeader, sk
 }
 
 // applyRound plans and applies the change for the unfinished SKUs of one round.
-func (j *job) applyRound(ctx context.Context, round []*skuTask) {
-	act := j.actionRunner(ctx, round)
+func (j *job) applyRound(ctx context.Context, round []*skuTask, act actionRunner) {
 	for range maxConflictRetries {
 		if j.undoStartedAt != 0 {
 			return
@@ -218,7 +222,8 @@ func isRejection(err error) bool {
 	_, rejectedByShard := errors.AsType[*router.Rejection](err)
 	_, invalid := errors.AsType[*router.Invalid](err)
 	_, isComponent := errors.AsType[*router.ComponentInUse](err)
-	return rejectedByShard || invalid || isComponent
+	_, objected := errors.AsType[*router.Objected](err)
+	return rejectedByShard || invalid || isComponent || objected
 }
 
 // reportApplied adds the stored outcome of a SKU to the result.

@@ -8,6 +8,7 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/plan"
 	"stockade/shard/shardrpc"
 )
 
@@ -25,34 +26,13 @@ func (s shortfalls) set(sku string, units int64) {
 	}
 }
 
-// previewShortfalls adds to the result the shortfall that a loss of each SKU would cause.
-func previewShortfalls(ctx context.Context, r *router.Router, skus []string, loss *Action, progress *Progress) error {
-	for round := range slices.Chunk(skus, skusPerRound) {
-		short := make(shortfalls)
-		err := r.ForEachStock(ctx, asSKUNames(round), func(stock *router.Stock) {
-			policy := &stock.Anchor.Policy
-			if policy.IsBundle || policy.Untracked || router.IsIncludedInCount(loss.HappenedAt, stock.Anchor.Counts) {
-				return
-			}
-			levels := stock.TotalLevels()
-			spare := max(0, levels.OnHand-router.UnitsNeededOnHand(&levels))
-			short.set(string(stock.Anchor.SKU), -loss.Delta-spare)
-		})
-		if err != nil {
-			return err
-		}
-		short.report(ctx, r, progress)
-	}
-	return nil
-}
-
 // reportRemaining adds what is left of the shortfalls to the result. A restock, a canceled reservation or a lower safety
 // stock may have covered a shortfall since the change or the undo caused it. happenedAt is the time of a dated loss,
 // or zero. A loss that a count has already included causes no shortfall.
 func (s shortfalls) reportRemaining(ctx context.Context, r *router.Router, happenedAt api.Time, progress *Progress) {
 	remaining := make(shortfalls)
 	err := r.ForEachStock(ctx, slices.Collect(maps.Keys(s)), func(stock *router.Stock) {
-		if !router.IsIncludedInCount(happenedAt, stock.Anchor.Counts) {
+		if !plan.IsIncludedInCount(happenedAt, stock.Anchor.Counts) {
 			remaining.set(string(stock.Anchor.SKU), min(s[stock.Anchor.SKU], stock.TotalLevels().Short))
 		}
 	})

@@ -8,6 +8,7 @@ import (
 
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/router/plan"
 )
 
 // UndoScope implements Change.
@@ -124,34 +125,35 @@ func (j *job) reportReverted(t *skuTask, progress *Progress) {
 
 // PreviewUndo implements Change. It assumes that the open plans of an interrupted job were applied, unless the SKU
 // shows otherwise.
-func (j *job) PreviewUndo(ctx context.Context, progress *Progress) error {
+func (j *job) PreviewUndo(ctx context.Context, allowed plan.Allowed, progress *Progress) error {
 	tasks := j.newTasks((*step).mayHaveChangedSKU)
 	bundles, err := j.readAndClaimBundles(ctx, tasks)
 	if err != nil {
 		return err
 	}
-	preview := newUndoPreview(j.router, skusOf(tasks), progress)
+	preview := newUndoPreview(j.router, &j.header.Action, allowed, skusOf(tasks), progress)
 	preview.bundles = bundles
 	reverter := j.actionReverter(ctx, nil)
 	for _, round := range splitIntoRounds(tasks, bundles) {
-		err := preview.addRound(ctx, skusOf(round), func(i int, f *forecast) error {
+		err := preview.addRound(ctx, skusOf(round), func(i int, u *reversal) error {
 			s := &j.steps[round[i].index]
-			if f != nil {
-				f.earlierShortfall = s.Shortfall
+			if u != nil {
+				u.earlierShortfall = s.Shortfall
 			}
 			switch {
-			case s.State == stepReverted, f == nil && s.Row.Creates:
+			case s.State == stepReverted, u == nil && s.Row.Creates:
 				return nil
-			case f == nil:
+			case u == nil:
 				return errSKUNotFound
 			default:
-				return reverter.forecastRevert(f, s)
+				return reverter.planRevert(u, s)
 			}
 		})
 		if err != nil {
 			return err
 		}
 	}
+	preview.finish(ctx)
 	return nil
 }
 

@@ -119,7 +119,8 @@ func (r *resultReader) read(item *itemResult) bool {
 
 // canCopyProblem reports whether there is a problem, and copyProblem covers all of its fields.
 func canCopyProblem(p *api.Problem) bool {
-	return p != nil && p.Hint == nil && p.Reservation == nil && p.Errors == nil && p.Shards == nil && p.Reading == nil
+	return p != nil && p.Hint == nil && p.Reservation == nil && p.Errors == nil && p.Objections == nil &&
+		p.Shards == nil && p.Reading == nil
 }
 
 // copyProblem returns a problem that shares no mutable memory with the original, because a caller may change its error.

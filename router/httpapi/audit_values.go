@@ -111,14 +111,14 @@ func (c *call) noteDeletion(deleted *allocator.BucketReport) {
 
 // notePut records what a PUT has changed. previous is the SKU as it was read before the request, or nil. Readers take new
 // values without old ones for a creation, so a replacement has at least the old version.
-func (c *call) notePut(previous *allocator.BucketReport, result *router.SKUChangeResult, err error) {
+func (c *call) notePut(result *router.SKUChangeResult, err error) {
 	switch {
 	case err != nil || result.Replayed: // The result does not show which version the request has stored.
 		c.record.auditDetail = json.RawMessage(bytes.Clone(c.body.Bytes()))
 	case result.Created:
 		c.noteValues(nil, skuState{OnHand: int64(max(0, result.Put.OnHand)), skuSettings: settingsSetBy(result.Put, result.Version)})
-	case previous != nil && previous.Policy.PublicVersion()+1 == result.Version:
-		c.noteValues(settingsOf(previous), settingsSetBy(result.Put, result.Version))
+	case result.Previous != nil:
+		c.noteValues(settingsOf(result.Previous), settingsSetBy(result.Put, result.Version))
 	default:
 		c.noteValues(map[string]uint64{"version": result.Version - 1}, settingsSetBy(result.Put, result.Version))
 	}
@@ -136,8 +136,8 @@ func (c *call) notePatch(result *router.SKUChangeResult, err error) {
 	c.markIfRetry(changesOnlyVersion)
 }
 
-// notePause records what a pause or resume has changed. read is the SKU as it was read before the request, or nil.
-func (c *call) notePause(read *allocator.BucketReport, paused bool, result *router.SKUChangeResult) {
+// notePause records what a pause or resume has changed. readVersion is the version that the SKU had before the request.
+func (c *call) notePause(readVersion uint64, paused bool, result *router.SKUChangeResult) {
 	type pauseState struct {
 		Paused  bool   `json:"paused"`
 		Version uint64 `json:"version"`
@@ -145,7 +145,7 @@ func (c *call) notePause(read *allocator.BucketReport, paused bool, result *rout
 	switch {
 	case result.Previous != nil:
 		c.noteValues(pauseState{!paused, result.Previous.Policy.PublicVersion()}, pauseState{paused, result.Version})
-	case read != nil && read.Policy.PublicVersion() == result.Version:
+	case readVersion == result.Version:
 		c.noteNoEffect()
 	}
 }

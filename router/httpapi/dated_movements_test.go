@@ -287,8 +287,9 @@ func TestSaleStartGuardsUseLogTime(t *testing.T) {
 	h.shards.AdvanceTime(century)
 	start := api.Time(h.shards.LogTime - 3_600_000).String()
 	h.do("PATCH", "/v1/skus/mug", `{"sale_starts_at":"`+start+`"}`).wantStatus(http.StatusOK)
-	h.do("PUT", "/v1/skus/mug", `{"max_per_buyer":2}`).wantStatus(http.StatusOK)
-	h.do("POST", "/v1/bulk", `{"all":true,"rules":{"sale_starts_at":"`+start+`"}}`).wantStatus(http.StatusBadRequest)
+	h.do("PUT", "/v1/skus/mug", `{"max_per_buyer":2}`).wantProblem(http.StatusConflict, "rules-dropped")
+	h.do("POST", "/v1/skus/demo/pause", "").wantStatus(http.StatusOK)
+	h.do("POST", "/v1/bulk", `{"all":true,"rules":{"sale_starts_at":"`+start+`"}}`).wantProblem(http.StatusConflict, api.ObjectionStartInPast)
 	if s := h.importFile("opens_at="+start, "sku,on_hand\ncap,1\n"); s.OnSale != 1 {
 		t.Errorf("the import returned %+v, want the new SKU on sale", s)
 	}

@@ -21,7 +21,7 @@ func TestRecreatedSKUInheritsNothing(t *testing.T) {
 	h.do("POST", "/v1/reservations/"+held+"/cancel", "").wantReservation(http.StatusOK)
 	etag := h.do("GET", "/v1/skus/mug", "").wantStatus(http.StatusOK).Header.Get("ETag")
 	h.do("DELETE", "/v1/skus/mug", "", `If-Match: "1"`).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
-	h.do("DELETE", "/v1/skus/mug", "", "If-Match: "+etag).wantStatus(http.StatusNoContent)
+	h.do("DELETE", "/v1/skus/mug?allow=sold-units", "", "If-Match: "+etag).wantStatus(http.StatusNoContent)
 	h.do("DELETE", "/v1/skus/mug", "").wantProblem(http.StatusNotFound, "sku-not-found")
 	h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":1,"buyer_id":"bob"}`).wantProblem(http.StatusNotFound, "sku-not-found")
 

@@ -6,7 +6,7 @@ import (
 
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/router/opening"
+	"stockade/router/plan"
 )
 
 // newSizesHarness creates two sizes in the limit group "shoe", with a limit of 2 and a scheduled draw.
@@ -80,7 +80,7 @@ func TestCheckOfALimitSucceedsDuringAnOutage(t *testing.T) {
 		h := newSizesHarness(t)
 		h.shards.SetDown(h.shards.Leader(0), true)
 		check := h.checkChange(`{"skus":["shoe-41"],"rules":{"max_per_buyer":1}}`)
-		h.wantWarning("the check", check.Divergence, opening.GroupsNotCompared)
+		h.wantWarning("the check", check.Divergence, plan.GroupsNotCompared)
 		h.wantWarning("the field for waiting buyers", check.Warning, "")
 	})
 }

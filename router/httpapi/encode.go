@@ -21,8 +21,8 @@ func appendString(b []byte, s string) []byte {
 	return b
 }
 
-// appendReservation appends a reservation in the JSON form of api.Reservation.
-func appendReservation(b []byte, ids allocator.IDSalt, r *allocator.Reservation) []byte {
+// appendReservation appends a reservation in the JSON form of api.Reservation. warning may be empty.
+func appendReservation(b []byte, ids allocator.IDSalt, r *allocator.Reservation, warning string) []byte {
 	b = append(b, `{"id":"`...)
 	b = ids.AppendFormat(b, r.ID)
 	b = append(b, `","status":"`...)
@@ -64,6 +64,7 @@ func appendReservation(b []byte, ids allocator.IDSalt, r *allocator.Reservation)
 	if r.CurrentStatus != 0 {
 		b = appendString(append(b, `,"status_now":`...), r.CurrentStatus.String())
 	}
+	b = appendOptionalString(b, `,"warning":`, warning)
 	return append(b, '}')
 }
 

@@ -29,7 +29,7 @@ func TestAppendReservation(t *testing.T) {
 				lines[i].SKU += "-"
 			}
 		}
-		checkMatchesJSONPackage(t, appendReservation(nil, testIDCodec, &r), router.ReservationDocument(testIDCodec, &r))
+		checkMatchesJSONPackage(t, appendReservation(nil, testIDCodec, &r, ""), router.ReservationDocument(testIDCodec, &r))
 	})
 }
 
@@ -74,7 +74,7 @@ func TestAppendLateReturn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := appendReservation(nil, testIDCodec, &r); string(got) != string(want) {
+	if got := appendReservation(nil, testIDCodec, &r, ""); string(got) != string(want) {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 }

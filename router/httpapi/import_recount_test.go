@@ -175,9 +175,9 @@ func TestLimitGroupsInOtherCase(t *testing.T) {
 		"cup,1,1,yes,cups\nmug,10,1,yes,cups\n":         "", // The file renames the group.
 	} {
 		s := h.importFile(asPolicy+"&dry_run=1", headings+rows)
-		i := slices.Index(codesOfWarnings(&s), api.ImportWarningSimilarLimitGroup)
-		if (i >= 0) != (wantSKU != "") || i >= 0 && !strings.Contains(s.Warnings[i].Detail, `("`+wantSKU+`")`) {
-			t.Errorf("the rows %q have the warnings %+v, want one about the group of %q", rows, s.Warnings, wantSKU)
+		isObjected := len(s.Reasons) == 1 && s.Reasons[0].Code == api.ObjectionSimilarLimitGroup && s.Refused == 1
+		if isObjected != (wantSKU != "") || isObjected && !strings.Contains(s.Reasons[0].Detail, "SKU "+wantSKU+" ") {
+			t.Errorf("the rows %q are rejected for %+v, want an objection to the group of %q", rows, s.Reasons, wantSKU)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -98,11 +97,11 @@ func TestBulkDeletionNamesUnshippedUnits(t *testing.T) {
 	h.postBulk("", `{"all":true,"without":["open"],"paused":true}`)
 	const deleteAll = `{"all":true,"delete":true}`
 	preview := h.postBulk("?dry_run=1", deleteAll)
-	if preview.UnshippedUnits != 5 || !strings.Contains(preview.Warning, "5 sold units that are not marked as shipped (mug, open)") {
-		t.Errorf("the dry run returned %+v, want the 5 units of mug and open", preview)
+	if preview.UnshippedUnits != 5 || len(preview.Objections) != 1 || preview.Objections[0].Count != 1 {
+		t.Errorf("the dry run returned %+v, want the 5 units of mug and open, and an objection for mug", preview)
 	}
-	result := h.postBulk("", deleteAll)
-	if result.UnshippedUnits != 4 || !strings.Contains(result.Warning, "(mug)") || result.Refused != 2 {
+	result := h.postBulk("?allow=sold-units", deleteAll)
+	if result.UnshippedUnits != 4 || result.Refused != 2 {
 		t.Errorf("the deletion returned %+v, want the 4 units of mug, and two rejections", result)
 	}
 }

@@ -1,8 +1,10 @@
 package httpapi
 
 import (
+	"cmp"
+
 	"stockade/allocator"
-	"stockade/router/warnings"
+	"stockade/router/plan"
 )
 
 // readSKUForLimitReset reads the SKU of the request's path, and checks that the client may reset purchase limits on it.
@@ -12,7 +14,7 @@ func (c *call) readSKUForLimitReset() (allocator.BucketReport, error) {
 	if group := anchor.Policy.LimitGroup.String(); err == nil && group != "" {
 		err = c.authorizeLimitGroup(group)
 	}
-	return anchor, err
+	return anchor, cmp.Or(err, rejectIfBundle(&anchor, plan.BuyerLimits))
 }
 
 // resetAllBuyers handles DELETE /v1/skus/{sku}/buyers.
@@ -28,12 +30,14 @@ func resetAllBuyers(c *call, _ *struct{}) error {
 	if replayed {
 		c.markReplay()
 	}
-	reset.Warning = bundleWarning(&anchor, warnings.BuyerLimits)
 	return c.writeJSONOrFail(&reset, err)
 }
 
 // clearWaitlist handles DELETE /v1/skus/{sku}/waitlist.
 func clearWaitlist(c *call, _ *struct{}) error {
+	if err := rejectIfBundle(c.readSKUForAudit(), plan.Waitlists); err != nil {
+		return err
+	}
 	cleared, replayed, err := c.Router.ClearWaitlist(c.ctx, c.pathArgs[0], c.idempotencyKey)
 	if err != nil {
 		return err
@@ -42,9 +46,6 @@ func clearWaitlist(c *call, _ *struct{}) error {
 		c.markReplay()
 	} else {
 		c.record.auditDetail = map[string]int64{"canceled": cleared.Canceled}
-	}
-	if cleared.Canceled == 0 {
-		cleared.Warning = bundleWarning(c.readSKUForAudit(), warnings.Waitlists)
 	}
 	return c.writeJSONOrFail(&cleared, nil)
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
@@ -58,7 +59,6 @@ func TestCheckAndDryRunWarnAboutWaitingBuyers(t *testing.T) {
 
 func TestUndoWarnsAboutWaitingBuyers(t *testing.T) {
 	for action, want := range map[string]string{
-		`"paused":true`: bothShoes + " back on sale",
 		`"rules":{"sale_starts_at":"2999-01-01T00:00:00Z"}`: bothShoes + " on sale ahead of schedule",
 		`"rules":{"draw_seconds":600}`:                      bothShoes + " on sale ahead of schedule",
 		`"rules":{"draw_seconds":null}`:                     "",
@@ -104,8 +104,8 @@ func TestResumingAllSalesReportsInterruptedDraws(t *testing.T) {
 
 func TestImportAddsUpOpeningsAndKeepsOtherWarnings(t *testing.T) {
 	h := newDrawHarness(t)
-	s := h.importFile("existing=policy&dry_run=1", "sku,draw_seconds,max_per_buyer,limit_group\nshoe-41,0,1,Pairs\nshoe-42,0,1,pairs\n")
-	if len(s.Warnings) != 2 || s.Warnings[1].Code != api.ImportWarningSimilarLimitGroup {
+	s := h.importFile("existing=policy&dry_run=1", "sku,draw_seconds,max_per_buyer,limit_group\nshoe-41,0,1,pairs\nshoe-42,0,2,pairs\n")
+	if len(s.Warnings) != 2 || s.Warnings[1].Code != api.ImportWarningLimitGroupDiverges {
 		t.Fatalf("the warnings are %+v, want one about waiting buyers and one about the limit group", s.Warnings)
 	}
 	h.wantWarning("the import", s.Warnings[0].Detail, bothShoes)
@@ -132,8 +132,10 @@ func TestResumeWarnsIfTurnsPassedDuringThePause(t *testing.T) {
 					h.shards.AdvanceTime(61_000)
 				case "edit":
 					h.do("PATCH", "/v1/skus/"+sku, `{"max_per_reservation":2}`).wantStatus(http.StatusOK)
+				case "resume":
+					h.do("POST", "/v1/cluster/resume-sales?allow=interrupted-draw", "").wantStatus(http.StatusOK)
 				default:
-					h.do("POST", "/v1/cluster/"+event+"-sales", "").wantStatus(http.StatusOK)
+					h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
 				}
 			}
 			check := h.checkChange(`{"all":true,"paused":false}`)
@@ -144,10 +146,14 @@ func TestResumeWarnsIfTurnsPassedDuringThePause(t *testing.T) {
 	}
 }
 
-func TestUndoOfABundlePauseWarnsAboutTheComponents(t *testing.T) {
+func TestResumeOfABundleMeetsTheDrawOfItsComponent(t *testing.T) {
 	h := newDrawHarness(t)
-	change := h.postBulk("", `{"skus":["kit"],"paused":true}`)
-	h.wantWarning("the undo", h.previewAndUndo(change, 1, 0, 0).Warning, "the draw of a component")
+	undo := `{"id":"` + h.postBulk("", `{"skus":["kit"],"paused":true}`).ID + `"}`
+	for path, body := range map[string]string{"/v1/skus/kit/resume": "", "/v1/bulk": `{"skus":["kit"],"paused":false}`, "/v1/bulk/undo": undo} {
+		p := h.do("POST", path, body).wantProblem(http.StatusConflict, api.ObjectionInterruptedDraw)
+		h.wantWarning(path, p.Detail, "the draw of SKU shoe-41 have passed while the bundle kit")
+	}
+	h.wantWarning("the undo", h.postBulk("/undo?allow=interrupted-draw", undo).Warning, "the draw of a component")
 }
 
 func TestReopeningAfterACompleteDrawWarns(t *testing.T) {
@@ -170,12 +176,23 @@ func TestRemovingRequireTokenWarns(t *testing.T) {
 	h.wantWarning("the check", check.Warning, bothShoes+" without a purchase token")
 }
 
-func TestDryRunSaysThatItCouldNotCheck(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
-		h := newDrawHarness(t)
-		h.shards.SetDown(h.shards.Leader(1), true)
-		const resume = `{"skus":["shoe-41"],"paused":false}`
-		h.wantWarning("the dry run", h.postBulk("?dry_run=1", resume).Warning, "could not check")
-		h.do("POST", "/v1/bulk/check", resume).wantStatus(http.StatusServiceUnavailable)
-	})
+// TestResumeNeedsOnlyTheAnchorShard stops each shard in turn. Only the notes need the stock of the other shards.
+func TestResumeNeedsOnlyTheAnchorShard(t *testing.T) {
+	for shard := range allocator.ShardID(shardCount) {
+		simtime.Test(t, func(t *testing.T) {
+			h := newDrawHarness(t)
+			h.postBulk("", `{"all":true,"paused":true}`)
+			h.shards.SetDown(h.shards.Leader(shard), true)
+			const resume = `{"skus":["shoe-41"],"paused":false}`
+			h.do("POST", "/v1/bulk/check", resume).wantStatus(http.StatusServiceUnavailable)
+			if shard == allocator.AnchorShard("shoe-41", shardCount) {
+				h.do("POST", "/v1/bulk", resume).wantStatus(http.StatusServiceUnavailable)
+				return
+			}
+			h.wantWarning("the dry run", h.postBulk("?dry_run=1", resume).Warning, "could not check")
+			h.do("POST", "/v1/bulk", resume).wantProblem(http.StatusConflict, api.ObjectionInterruptedDraw)
+			h.do("POST", "/v1/skus/shoe-41/resume", "").wantProblem(http.StatusConflict, api.ObjectionInterruptedDraw)
+			h.do("POST", "/v1/skus/shoe-41/resume?allow=interrupted-draw", "").wantStatus(http.StatusOK)
+		})
+	}
 }

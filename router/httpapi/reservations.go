@@ -14,8 +14,7 @@ func (c *call) writeReservation(status int, res *allocator.Result) {
 	if res.Replayed {
 		c.setHeader(headerReplayed, "true")
 	}
-	c.out = appendReservation(c.out[:0], c.idSalt, &res.Reservation)
-	c.out = appendWarning(c.out, c.orderAction.Warning(&res.Reservation))
+	c.out = appendReservation(c.out[:0], c.idSalt, &res.Reservation, c.orderAction.Warning(&res.Reservation))
 	c.write(status, jsonType)
 }
 

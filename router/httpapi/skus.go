@@ -3,18 +3,18 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
-	"stockade/router/policy"
-	"stockade/router/warnings"
+	"stockade/router/plan"
 )
 
 const defaultPageSize = 100
@@ -29,46 +29,19 @@ func putSKU(c *call, body *api.PutSKURequest) error {
 		c.addHeaderError(headerIfMatch, "cannot be * together with on_hand: * replaces an existing SKU, and on_hand creates a new one")
 		return c.validationError()
 	}
-	previous := c.readSKUForAudit()
-	if err := cmp.Or(c.authorizeComponents(body.Components), c.checkSaleStartNotDropped(body, previous)); err != nil {
+	if err := c.authorizeComponents(body.Components); err != nil {
 		return err
 	}
-	result, err := c.Router.PutSKU(c.ctx, &router.PutSKURequest{
+	checks := router.PutChecks{Allowed: c.allowed()}
+	if !c.hasIfMatch() {
+		fields := sync.OnceValue(func() map[string]json.RawMessage { return jsonFields(json.RawMessage(c.body.Bytes())) })
+		checks.NamesField = func(name string) bool { return fields()[name] != nil }
+	}
+	result, err := c.Router.PlanAndPutSKU(c.ctx, &router.PutSKURequest{
 		SKU: c.pathArgs[0], Key: c.idempotencyKey, IfMatch: c.ifMatch, IfNoneMatch: c.ifNoneMatch, PutSKURequest: *body,
-	})
-	c.notePut(previous, &result, err)
-	result.Warning = c.removedRulesWarning(previous, &result)
-	return c.finishSaleChange(previous, result, err)
-}
-
-// checkSaleStartNotDropped rejects a PUT that drops sale_starts_at or draw_seconds before the sale has opened for all
-// buyers, unless the request has a precondition or creates the SKU. Otherwise, a client that only wanted to change a
-// limit would open the sale by accident. anchor is nil if the SKU could not be read.
-func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest, anchor *allocator.BucketReport) error {
-	if anchor == nil || c.hasIfMatch() || c.ifNoneMatch || body.OnHand != nil {
-		return nil
-	}
-	current := policy.Document(&anchor.Policy)
-	openToAllAt := current.SaleStartsAt + api.Time(current.DrawSeconds*1000)
-	if openToAllAt <= api.TimeOf(c.Router.LogTime()) {
-		return nil
-	}
-	var mistake string
-	switch {
-	case body.SaleStartsAt == 0:
-		mistake = "omits sale_starts_at and would open it immediately"
-	case body.DrawSeconds == 0 && current.DrawSeconds != 0:
-		mistake = "has no draw_seconds and would open it for all buyers at once"
-	default:
-		return nil
-	}
-	opening := "at " + current.SaleStartsAt.String()
-	if current.DrawSeconds != 0 {
-		opening = fmt.Sprintf("in a draw from %s to %s", current.SaleStartsAt, openToAllAt)
-	}
-	return &problems.Error{Code: problems.SaleStartWouldBeRemoved, Detail: fmt.Sprintf(
-		"the sale of SKU %s is scheduled to open %s, but this request %s. Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the ETag or *",
-		c.pathArgs[0], opening, mistake)}
+	}, checks)
+	c.notePut(&result, err)
+	return c.finishSaleChange(result, err)
 }
 
 // patchSKU handles PATCH /v1/skus/{sku}. withBody has decoded the body once, to validate it on its own. patchSKU
@@ -80,14 +53,15 @@ func patchSKU(c *call, _ *api.PatchSKURequest) error {
 	}
 	result, err := c.Router.PatchSKU(c.ctx, &router.PatchSKURequest{
 		SKU: c.pathArgs[0], IfMatch: c.ifMatch, Change: change, Key: c.idempotencyKey, Patch: c.body.Bytes(),
+		Allowed: c.allowed(),
 	})
 	c.notePatch(&result, err)
-	return c.finishSaleChange(result.Previous, result, err)
+	return c.finishSaleChange(result, err)
 }
 
 // deleteSKU handles DELETE /v1/skus/{sku}.
 func deleteSKU(c *call, _ *struct{}) error {
-	deleted, err := c.Router.DeleteSKU(c.ctx, c.pathArgs[0], c.ifMatch)
+	deleted, err := c.Router.DeleteSKU(c.ctx, c.pathArgs[0], c.ifMatch, c.allowed())
 	c.noteDeletion(deleted)
 	return c.writeNoContentOrFail(err)
 }
@@ -100,7 +74,8 @@ func restockSKU(c *call, body *api.RestockRequest) error {
 	if err == nil && result.Replayed {
 		err = c.rejectIfRestockWasUndone()
 	}
-	result.Warning = countWarning(previous, body.HappenedAt, &result)
+	movement := &plan.Movement{Delta: body.Quantity, HappenedAt: body.HappenedAt}
+	result.Warning = c.describeMovement(previous, plan.Change{Movement: movement}, &result)
 	return c.finishStockChange(previous, stockEffect{restocked: body.Quantity}, result, err)
 }
 
@@ -131,7 +106,8 @@ func adjustStock(c *call, body *api.AdjustRequest) error {
 	c.record.auditDetail = body
 	previous := c.readSKUForAudit()
 	result, err := c.Router.Adjust(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
-	result.Warning = countWarning(previous, body.HappenedAt, &result)
+	movement := &plan.Movement{Delta: body.Delta, HappenedAt: body.HappenedAt, AllowNegative: body.AllowNegative}
+	result.Warning = c.describeMovement(previous, plan.Change{Movement: movement}, &result)
 	return c.finishStockChange(previous, stockEffect{adjusted: body.Delta}, result, err)
 }
 
@@ -163,14 +139,17 @@ func shipSoldUnitsOfSKU(c *call, body *api.ShipSKURequest) error {
 	c.record.auditDetail = body
 	began := c.Router.LogTime()
 	previous := c.readSKUForAudit()
+	if err := rejectIfBundle(previous, plan.SoldUnits); err != nil {
+		return err
+	}
 	units, isPredicted := c.predictShippedUnits(body.SoldBefore)
 	result, err := c.Router.ShipSold(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
 	// The shards store no key for a cutoff in the past, so only the units show that such a request is a retry.
 	hadShipped := isPredicted && units == 0 && previous != nil && previous.ShipmentsReported && body.SoldBefore.Time().Before(began)
 	c.markIfRetry(err == nil && hadShipped)
-	result.Warning = bundleWarning(previous, warnings.SoldUnits)
 	if units > 0 {
-		result.Warning = warnings.Join(result.Warning, countWarning(previous, body.HappenedAt, &result))
+		shipment := &plan.Shipment{Units: units, HappenedAt: body.HappenedAt}
+		result.Warning = c.describeMovement(previous, plan.Change{Shipment: shipment}, &result)
 	}
 	return c.finishStockChange(previous, stockEffect{shipped: units}, result, err)
 }
@@ -191,21 +170,20 @@ func (c *call) predictShippedUnits(cutoff api.Time) (units int64, ok bool) {
 func pauseSKU(c *call, _ *struct{}) error {
 	read := c.readSKUForAudit()
 	result, err := c.Router.Pause(c.ctx, c.pathArgs[0], read)
-	if err == nil {
-		c.notePause(read, true, &result)
+	if err == nil && read != nil {
+		c.notePause(read.Policy.PublicVersion(), true, &result)
 	}
 	return c.readBackAndWriteSKU(result, err)
 }
 
 // resumeSKU handles POST /v1/skus/{sku}/resume.
 func resumeSKU(c *call, _ *struct{}) error {
-	read := c.readSKUForAudit()
-	result, err := c.Router.Resume(c.ctx, &router.ResumeRequest{SKU: c.pathArgs[0], Key: c.idempotencyKey, IfMatch: c.ifMatch}, read)
-	if err != nil || result.Replayed {
-		return c.readBackAndWriteSKU(result, err)
+	request := router.ResumeRequest{SKU: c.pathArgs[0], Key: c.idempotencyKey, IfMatch: c.ifMatch, Allowed: c.allowed()}
+	result, err := c.Router.Resume(c.ctx, &request)
+	if result.Planned != nil {
+		c.notePause(result.Planned.Before.Version, false, &result)
 	}
-	c.notePause(read, false, &result)
-	return c.finishSaleChange(read, result, nil)
+	return c.finishSaleChange(result, err)
 }
 
 // readBackAndWriteSKU responds with the state of the SKU after a change, or returns the error of the change.
@@ -216,14 +194,13 @@ func (c *call) readBackAndWriteSKU(res router.SKUChangeResult, err error) error 
 	return err
 }
 
-// finishSaleChange is readBackAndWriteSKU for a change that can open a sale. previous is the SKU as it was read before
-// the change, or nil.
-func (c *call) finishSaleChange(previous *allocator.BucketReport, res router.SKUChangeResult, err error) error {
+// finishSaleChange is readBackAndWriteSKU for a change that can open a sale.
+func (c *call) finishSaleChange(res router.SKUChangeResult, err error) error {
 	if err != nil {
 		return err
 	}
 	stock := c.readBackSKU()
-	res.Warning = warnings.Join(c.openingWarning(&res, previous, stock), res.Warning)
+	res.Warning = c.describePlannedChange(&res, stock)
 	c.writeChangedSKU(&res, stock)
 	return nil
 }

@@ -86,8 +86,8 @@ func TestPutDoesNotDropSaleStart(t *testing.T) {
 	if !strings.Contains(p.Detail, "2999-01-01") || !strings.Contains(p.Detail, "PATCH") || !strings.Contains(p.Detail, "If-Match") {
 		t.Errorf("the detail is %q, want it to name the start time, PATCH and If-Match", p.Detail)
 	}
-	h.do("PUT", "/v1/skus/demo2", `{"sale_starts_at":"2026-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
-	h.do("PUT", "/v1/skus/demo2", limit).wantStatus(http.StatusOK) // The sale has already started.
+	h.do("PUT", "/v1/skus/demo2?allow=start-in-past", `{"sale_starts_at":"2026-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
+	h.do("PUT", "/v1/skus/demo2", limit).wantProblem(http.StatusConflict, "rules-dropped") // The sale has already started.
 	for i, ifMatch := range []string{`*`, `"1"`} {
 		sku := "later" + strconv.Itoa(i)
 		later(sku)

@@ -128,7 +128,6 @@ var silentSuccesses = map[string]string{
 	"reset_buyers/empty":         routineForAllSKUs,
 	"reset_buyers/wrong state":   routineForAllSKUs,
 	"reset_buyer/empty":          noBody,
-	"reset_buyer/bundle":         noBody + " The command line names the components.",
 	"reset_buyer/wrong state":    noBody,
 	"clear_waitlist/empty":       countsInResponse,
 	"clear_waitlist/wrong state": countsInResponse,
@@ -205,7 +204,7 @@ func newSuccessWorld(t *testing.T) *successWorld {
 	w.orderIDs = append(w.orderIDs, entry.ID)
 	w.postBulk("", `{"skus":["paused"],"paused":true}`, "Idempotency-Key: pause")
 	w.postBulk("", `{"skus":["pausedKit"],"paused":true}`, "Idempotency-Key: pauseKit")
-	w.postBulk("", `{"prefix":"missing","paused":true}`, "Idempotency-Key: nothing")
+	w.postBulk("", `{"prefix":"missing","expect":0,"paused":true}`, "Idempotency-Key: nothing")
 	w.undoBulk(w.postBulk("", `{"skus":["mug"],"paused":true}`, "Idempotency-Key: undone"))
 	w.values["$now"] = w.moment()
 	return w

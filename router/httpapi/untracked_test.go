@@ -23,7 +23,7 @@ func TestTrackingIsFixed(t *testing.T) {
 	h := newHarnessWithPostage(t)
 	for _, change := range []struct{ method, body string }{
 		{"PUT", `{"max_per_buyer":1}`},
-		{"PUT", `{"tracked":false}`},
+		{"PUT", `{"tracked":false,"max_per_buyer":0}`},
 		{"PATCH", `{"max_per_buyer":2}`},
 		{"PATCH", `{"tracked":null}`},
 	} {

@@ -83,41 +83,6 @@ func TestBatchPutsWarningIntoItsReservation(t *testing.T) {
 	h.wantWarning("the confirmation", batch.Results[2].Reservation.Warning, "")
 }
 
-func TestBulkChangeWarnsAboutItsSelection(t *testing.T) {
-	h := newHarness(t)
-	h.do("PUT", "/v1/skus/kit", `{"components":[{"sku":"mug","quantity":1},{"sku":"demo","quantity":1}]}`).wantStatus(http.StatusCreated)
-	ship := `"sold_before":"` + h.fromNow(0) + `"`
-	for body, want := range map[string]string{
-		`{"prefix":"MUG","paused":true}`:                          "No SKU matches",
-		`{"prefix":"mug","without":["MUG","demo"],"paused":true}`: "do not exist: MUG.",
-		`{"prefix":"mug","without":["demo"],"paused":true}`:       "",
-		`{"skus":["kit","mug"],` + ship + `}`:                     "each component instead: demo.",
-		`{"all":true,` + ship + `}`:                               "",
-	} {
-		for _, query := range []string{"?dry_run=1", ""} {
-			result := h.postBulk(query, body)
-			h.wantWarning(body+query, result.Warning, want)
-			if result.Unchecked {
-				t.Errorf("%s%s is marked as unchecked, want a complete check", body, query)
-			}
-		}
-	}
-}
-
-func TestPutNamesTheRulesThatItRemoved(t *testing.T) {
-	const policy = `{"max_per_buyer":2,"safety_stock":1,"max_ttl_seconds":60,"metadata":{"name":"Mug"}}`
-	for _, c := range []struct{ body, header, want string }{
-		{`{"low_at":5}`, "Accept: */*", "has removed max_per_buyer (was 2), max_ttl_seconds (was 60), metadata, safety_stock (was 1)."},
-		{`{"low_at":5}`, "If-Match: *", ""},
-		{policy, "Accept: */*", ""},
-		{`{"max_per_buyer":0,"safety_stock":2,"max_ttl_seconds":120,"metadata":{}}`, "Accept: */*", ""},
-	} {
-		h := newHarness(t)
-		h.wantWarning("the first policy", h.do("PUT", "/v1/skus/mug", policy).warning(), "")
-		h.wantWarning(c.body, h.do("PUT", "/v1/skus/mug", c.body, c.header).warning(), c.want)
-	}
-}
-
 // policyWrites has a function for each route that sets a time of the SKU mug. It returns the warning of the change.
 var policyWrites = map[string]func(h *harness, field, at string) string{
 	"PUT": func(h *harness, field, at string) string {
@@ -165,20 +130,8 @@ func TestEveryRouteWarnsOfReopening(t *testing.T) {
 	h.wantWarning("a bundle", h.do("PATCH", "/v1/skus/kit", `{"sale_ends_at":null}`).warning(), "reopens the ended sale, and offers 1 SKU (kit)")
 }
 
-func TestEveryRouteWarnsOfPastStart(t *testing.T) {
+func TestNewSKUWarnsOfPastStart(t *testing.T) {
 	const year = 365 * 24 * time.Hour
-	for route, set := range policyWrites {
-		if route == "bulk" { // A bulk change rejects such a start.
-			continue
-		}
-		h := newHarness(t)
-		h.wantWarning(route+" of an open sale", set(h, "sale_starts_at", h.fromNow(-3*year)), "")
-		h.do("POST", "/v1/skus/mug/pause", "").wantStatus(http.StatusOK)
-		h.wantWarning(route+" of a paused sale", set(h, "sale_starts_at", h.fromNow(-2*year)), "start time is in the past")
-		h.wantWarning("a future start", policyWrites["PATCH"](h, "sale_starts_at", h.fromNow(time.Hour)), "")
-		h.wantWarning(route, set(h, "sale_starts_at", h.fromNow(-year)), "on sale ahead of schedule")
-	}
-
 	h := newHarness(t)
 	past := h.fromNow(-year)
 	create := func(sku, start string) string {
@@ -193,13 +146,6 @@ func TestEveryRouteWarnsOfPastStart(t *testing.T) {
 	export := string(h.do("GET", "/v1/skus?prefix=old", "", "Accept: text/csv").wantStatus(http.StatusOK).body)
 	copied := newHarness(t).importFile("", export)
 	h.wantWarning("an export", importWarning(copied, api.ImportWarningAdmitsWaitingBuyers), "")
-}
-
-func TestResumeWarnsOfInterruptedDraw(t *testing.T) {
-	h := newDrawHarness(t)
-	h.do("POST", "/v1/skus/shoe-41/pause", "").wantStatus(http.StatusOK)
-	h.wantWarning("the resume", h.do("POST", "/v1/skus/shoe-41/resume", "").warning(), "Without a new draw")
-	h.wantWarning("its retry", h.do("POST", "/v1/skus/shoe-41/resume", "").warning(), "")
 }
 
 func TestMovementBefore2000IsRejected(t *testing.T) {

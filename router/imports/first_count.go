@@ -8,7 +8,7 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/bulk"
+	"stockade/router/plan"
 	"stockade/router/stockfile"
 )
 
@@ -82,8 +82,8 @@ func (im *Import) planShipment(s *step) *api.ShipSKURequest {
 	return &api.ShipSKURequest{SoldBefore: cutoff, HappenedAt: countedAt}
 }
 
-// previewShipments sets the units that each count of a SKU with committed units marks as shipped, and the stock that it
-// leaves. The steps must have their planned on-hand levels.
+// previewShipments sets the units that each count of a SKU with committed units marks as shipped. The planner adds the
+// stock that it leaves.
 func (im *Import) previewShipments(ctx context.Context) error {
 	shippedByRow, err := im.readUnitsToShip(ctx)
 	if err != nil {
@@ -94,7 +94,7 @@ func (im *Import) previewShipments(ctx context.Context) error {
 		if s.err != nil || !s.isCounted || s.current.levels.Committed == 0 || s.count == nil && s.current.isFirstCount() {
 			continue
 		}
-		stock := s.stockAfterShipment(min(shippedByRow[i], s.current.levels.Committed))
+		stock := &api.StockAfterShipment{Shipped: min(shippedByRow[i], s.current.levels.Committed)}
 		if s.current.isFirstCount() {
 			s.Shipment = stock
 		} else {
@@ -130,22 +130,6 @@ func (im *Import) readUnitsToShip(ctx context.Context) (map[int]int64, error) {
 		byRow[rows[n]] = units[n]
 	}
 	return byRow, err
-}
-
-// stockAfterShipment returns the stock that a step leaves if it marks the given units as shipped.
-func (s *step) stockAfterShipment(shipped int64) *api.StockAfterShipment {
-	policy := &s.current.policy
-	if s.put != nil {
-		policy = &s.put.PatchSKURequest
-	}
-	committed := s.current.levels.Committed - shipped
-	return &api.StockAfterShipment{
-		SKU:       string(s.current.sku),
-		Shipped:   shipped,
-		OnHand:    max(0, s.After),
-		Committed: committed,
-		Available: max(0, s.After-s.current.levels.Reserved-committed-policy.SafetyStock+policy.BackorderLimit),
-	}
 }
 
 // undatedCountError returns the error for a count that has only a book inventory, which still includes the
@@ -191,10 +175,10 @@ func (im *Import) summarizeShipments(s *api.ImportSummary, resultOf ResultFunc) 
 	for i := range im.File.Rows {
 		result := resultOf(i)
 		if result.Shipment != nil {
-			s.Shipments = bulk.WithShipment(s.Shipments, *result.Shipment)
+			s.Shipments = plan.WithShipment(s.Shipments, *result.Shipment)
 		}
 		if result.RecountShipment != nil {
-			s.RecountShipments = bulk.WithShipment(s.RecountShipments, *result.RecountShipment)
+			s.RecountShipments = plan.WithShipment(s.RecountShipments, *result.RecountShipment)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/router/plan"
 	"stockade/router/stockfile"
 	"stockade/router/warnings"
 )
@@ -65,8 +66,7 @@ func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) 
 }
 
 // checkRepeatedRestocks finds the SKUs that were already restocked under the import's reference. It drops such a
-// restock if the quantity is the same, and rejects the row otherwise. For the other rows, it sets the planned
-// result.
+// restock if the quantity is the same, and rejects the row otherwise.
 func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 	var lines []allocator.Line
 	var steps []*step
@@ -97,7 +97,6 @@ func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 				"If this is another delivery, use a new reference. To correct the earlier one, undo its import and import this file again", lines[i].SKU, im.RestockReference, lines[i].Quantity)}
 		case s.Outcome != api.ImportCreated:
 			s.err = checkArrivalDay(rows[i], s.current)
-			s.planStockAfterRestock(im.timeZone)
 		}
 	}
 	return err
@@ -115,21 +114,20 @@ func checkArrivalDay(row *stockfile.Row, current *currentSKU) error {
 	return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{problem})}
 }
 
-// planStockAfterRestock sets the planned result of a step that restocks an existing SKU. Its warning has times in zone.
-func (s *step) planStockAfterRestock(zone *time.Location) {
+// describeRestock sets the planned result of a step that restocks an existing SKU. Its warning has times in zone.
+func (s *step) describeRestock(p *plan.Plan, zone *time.Location) {
 	s.Outcome = api.ImportChanged
-	if router.IsIncludedInCount(s.restock.HappenedAt, s.current.counts) {
-		detail := warnings.IncludedInCount(s.restock.HappenedAt, api.Time(s.current.counts.TimedAt), zone)
-		s.Warning = &api.ImportWarning{Code: api.ImportWarningIncludedInCount, Detail: detail}
-		return
-	}
-	onHand := s.current.levels.Booked + int64(s.current.counts.Correction) // Unlike Before, this level can be negative.
-	s.After = max(0, onHand+s.restock.Quantity)
-	if router.MayBeInUntimedCount(s.restock.HappenedAt, s.current.counts, s.current.asOf) {
+	s.After = max(0, p.After.Stock.OnHand)
+	switch {
+	case p.Count.IncludesMovement:
+		s.Warning = &api.ImportWarning{Code: api.ImportWarningIncludedInCount, Detail: p.IncludedInCountWarning(zone)}
+	case p.Count.MayBeUntimed:
 		s.Warning = untimedCountWarning
 	}
 	if s.restock.HappenedAt == 0 {
-		s.RecentCountAt = router.RecentCountTime(s.current.counts, s.current.asOf)
-		s.LastCountedAt = api.Time(s.current.counts.TimedAt)
+		s.LastCountedAt = p.Count.CountedAt
+	}
+	if p.Count.IsRecent {
+		s.RecentCountAt = p.Count.CountedAt
 	}
 }

@@ -12,24 +12,6 @@ import (
 	"stockade/router/api"
 )
 
-// plannedShortfall returns the shortfall that a step leaves. The step must have its planned on-hand level. An import
-// that updates only policies reports no shortfall, because it cannot cause one.
-func (im *Import) plannedShortfall(s *step) int64 {
-	switch {
-	case s.current == nil:
-		return max(0, -s.After)
-	case s.count != nil:
-		return max(0, router.UnitsNeededOnHand(&s.current.levels)-s.shippedUnits()-s.releasedSafetyStock()-s.After)
-	case im.RecordsInventoryCounts || im.RestockReference != "":
-		var restocked int64
-		if s.restock != nil && !router.IsIncludedInCount(s.restock.HappenedAt, s.current.counts) {
-			restocked = s.restock.Quantity
-		}
-		return max(0, s.current.levels.Short-s.releasedSafetyStock()-restocked)
-	}
-	return 0
-}
-
 // releasedSafetyStock returns the units by which the pending PUT of a step lowers the safety stock of an existing SKU.
 func (s *step) releasedSafetyStock() int64 {
 	if s.put == nil {
@@ -51,11 +33,11 @@ func (im *Import) readRemainingShortfalls(ctx context.Context) {
 		}
 	}
 	_ = im.Router.ForEachStock(ctx, slices.Collect(maps.Keys(steps)), func(stock *router.Stock) {
-		s, levels := steps[stock.Anchor.SKU], stock.TotalLevels()
-		s.Shortfall = levels.Short
+		s, state := steps[stock.Anchor.SKU], im.Router.StateOf(stock)
 		if s.shippedUnits() > 0 {
-			s.Shortfall = max(0, router.UnitsNeededOnHand(&levels)-s.After+s.unitsBelowZero)
+			state.Stock.OnHand = s.After - s.unitsBelowZero
 		}
+		s.Shortfall = state.Shortfall()
 	})
 }
 

@@ -3,7 +3,6 @@ package imports
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
@@ -70,60 +69,3 @@ func (im *Import) findExistingSKUsInOtherCase(ctx context.Context) map[string]st
 
 // foldCase returns a text that is equal for names that differ only in case or Unicode form.
 func foldCase(name string) string { return strings.ToLower(norm.NFKC.String(name)) }
-
-// warnAboutSimilarGroups marks the rows that put their SKU into a limit group whose name differs only in case from that of
-// an existing SKU or of an earlier row. A failed read leaves the warnings incomplete.
-func (im *Import) warnAboutSimilarGroups(ctx context.Context) {
-	var joining []*step
-	changesGroup := make(map[allocator.SKU]bool)
-	for i := range im.steps {
-		s := &im.steps[i]
-		if s.err != nil || s.put == nil {
-			continue
-		}
-		if s.current != nil {
-			if s.current.policy.LimitGroup == s.put.LimitGroup {
-				continue
-			}
-			changesGroup[s.current.sku] = true
-		}
-		if s.put.LimitGroup != "" {
-			joining = append(joining, s)
-		}
-	}
-	if joining == nil {
-		return
-	}
-
-	spellings := make(groupSpellings)
-	_ = im.forEachComparedSKU(ctx, func(existing *allocator.SKUSummary) {
-		if group := existing.Policy.LimitGroup.String(); group != "" && !changesGroup[existing.SKU] {
-			spellings.add(group)
-		}
-	})
-	for _, s := range joining {
-		if other := spellings.add(s.put.LimitGroup); other != "" && s.Warning == nil { // A result has one warning.
-			s.Warning = &api.ImportWarning{
-				Code: api.ImportWarningSimilarLimitGroup,
-				Detail: fmt.Sprintf("The limit group %q differs from the group %q only in case, so a buyer can use the limit "+
-					"of each. To share one limit, spell the name in the same way.", s.put.LimitGroup, other),
-			}
-		}
-	}
-}
-
-// groupSpellings contains the first spelling of each limit group, by its folded name.
-type groupSpellings map[string]string
-
-// add records a group. It returns the group's first spelling if that is another one, and "" otherwise.
-func (g groupSpellings) add(group string) (other string) {
-	folded := foldCase(group)
-	switch first := g[folded]; first {
-	case "":
-		g[folded] = group
-	case group:
-	default:
-		return first
-	}
-	return ""
-}

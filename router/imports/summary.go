@@ -83,9 +83,7 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 	}
 	im.summarizeNewSKUs(s, resultOf)
 	im.summarizeWarnings(s, resultOf)
-	im.summarizeWaitlists(s, resultOf)
-	im.summarizeDivergences(s, resultOf)
-	im.summarizeOpenings(s, resultOf)
+	im.summarizeNotes(s, resultOf)
 	im.summarizeShortfalls(s, resultOf)
 	im.summarizeShipments(s, resultOf)
 	im.summarizeCounts(s, resultOf)

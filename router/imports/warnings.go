@@ -22,9 +22,8 @@ func maxListedWarnings(code string) int {
 	return 10
 }
 
-// addWarnings gives each planned step its first warning, and checks whether the step admits waiting buyers.
+// addWarnings gives each planned step its first warning.
 func (im *Import) addWarnings(ctx context.Context) {
-	im.warnAboutSimilarGroups(ctx)
 	similar := im.findExistingSKUsInOtherCase(ctx)
 	for i := range im.steps {
 		row, s := im.File.Rows[i], &im.steps[i]
@@ -36,10 +35,7 @@ func (im *Import) addWarnings(ctx context.Context) {
 			}
 		}
 		s.Warning = im.firstWarning(row, &s.ImportResult)
-		s.Opening = im.checkOpening(row, s)
-		s.checkWaitlist()
 	}
-	im.checkLimitGroups(ctx)
 }
 
 // warningsOfRow returns the warning of a result, followed by those of the file's warnings that apply to its outcome.
@@ -154,7 +150,7 @@ var codesThatListSKUs = []string{
 	api.ImportWarningUntracked, api.ImportWarningStillTracked, api.ImportWarningQuantityNotApplied,
 	api.ImportWarningPossiblyAlteredSKU, api.ImportWarningRowsDiffer,
 	api.ImportWarningRecentCount, api.ImportWarningIncludedInCount, api.ImportWarningShippedIgnored,
-	api.ImportWarningUntimedCount, api.ImportWarningSimilarLimitGroup,
+	api.ImportWarningUntimedCount,
 }
 
 // codesDerivedFromResults are the codes of the warnings with a hint that warningsOfRow derives from a result.

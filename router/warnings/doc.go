@@ -1,5 +1,3 @@
-// Package warnings has the warnings of writes that succeed although they did nothing, or more than the caller probably
-// meant. Correct programs send such requests too, so a warning never changes a status. Each warning names the next step.
-//
-// Every function returns "" if there is nothing to warn of. Package opening has the warnings about sale schedules.
+// Package warnings words the warnings of successful writes, for both the server and the command line. A warning describes a
+// correct result, and never changes a status. Package plan decides which warnings the change of a SKU gets.
 package warnings

@@ -34,12 +34,13 @@ func IncludedInCount(happenedAt, countedAt api.Time, zone *time.Location) string
 	return fmt.Sprintf(layout, FormatTime(countedAt, zone), movedText, advice)
 }
 
-// UnshippedUnitsOfDeleted returns the warning for the deletion of SKUs that have sold units in the warehouse.
-func UnshippedUnitsOfDeleted(units int64, skus []string) string {
-	if units == 0 {
-		return ""
-	}
-	return fmt.Sprintf("The deletion discards %s that %s not marked as shipped (%s). "+
-		"If those orders are still in the warehouse, leave their units out of the stock of any new SKU, or they are sold twice.",
-		wording.Count(units, "sold unit"), wording.ByCount(units, "is", "are"), listNames(skus))
+// WaitlistServedFirst returns the sentence about the waitlist entries that get the units of a restock. It counts entries,
+// because the units that they will take are unknown.
+func WaitlistServedFirst(entries int64) string {
+	return CountWaitlistEntries(entries) + wording.ByCount(entries, " is", " are") + " served first."
+}
+
+// CountWaitlistEntries returns a text such as "2 waitlist entries".
+func CountWaitlistEntries(entries int64) string {
+	return wording.Thousands(entries) + wording.ByCount(entries, " waitlist entry", " waitlist entries")
 }

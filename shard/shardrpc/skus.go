@@ -24,10 +24,12 @@ type ListSKUsRequest struct {
 	// LimitGroup asks for up to Limit SKUs of a limit group instead, in no particular order. The other conditions do not
 	// apply then.
 	LimitGroup allocator.LimitGroup `json:"Group,omitzero"`
+	// SpellingsOfGroups asks for GroupSizes instead. The other conditions do not apply then.
+	SpellingsOfGroups []string `json:"Spellings,omitempty"`
 }
 
 func (r ListSKUsRequest) isValid() bool {
-	return r.Limit <= MaxSKUsPerListOrLookup && !slices.Contains(r.Filter.Words, "")
+	return max(r.Limit, len(r.SpellingsOfGroups)) <= MaxSKUsPerListOrLookup && !slices.Contains(r.Filter.Words, "")
 }
 
 // IsUnfiltered reports whether the request returns every SKU that it scans. The cost of such a request is bounded
@@ -37,7 +39,9 @@ func (r ListSKUsRequest) IsUnfiltered() bool {
 }
 
 // IsForLimitGroup reports whether the request needs EvaluateLimitGroup instead of Evaluate.
-func (r ListSKUsRequest) IsForLimitGroup() bool { return r.LimitGroup != allocator.LimitGroup{} }
+func (r ListSKUsRequest) IsForLimitGroup() bool {
+	return r.LimitGroup != allocator.LimitGroup{} || r.SpellingsOfGroups != nil
+}
 
 // ListSKUsResponse is the response to a ListSKUsRequest.
 type ListSKUsResponse struct {
@@ -45,6 +49,9 @@ type ListSKUsResponse struct {
 	Count  int                    `json:"Count,omitzero"`
 	Reason Reason                 `json:"Reason"`
 	Leader NodeID                 `json:"Leader"`
+
+	// GroupSizes has the number of SKUs that the shard anchors, for each spelling of the requested limit groups.
+	GroupSizes map[string]int `json:"GroupSizes,omitempty"`
 
 	// KnowsShortfallFlag is true if the filter has FlagShortfall. Only the previous release reads it, and fails the
 	// list without it.
@@ -147,6 +154,15 @@ func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a L
 // EvaluateLimitGroup computes the response to a request for a limit group. It needs the live state, because a view has
 // no index of the groups.
 func (r ListSKUsRequest) EvaluateLimitGroup(state *ledger.State) (a ListSKUsResponse) {
+	if r.SpellingsOfGroups != nil {
+		a.GroupSizes = make(map[string]int)
+		for _, name := range r.SpellingsOfGroups {
+			for _, group := range state.SpellingsOfLimitGroup(name) {
+				a.GroupSizes[group.Name] = group.SKUs
+			}
+		}
+		return a
+	}
 	for s := range state.AnchoredSKURowsInGroup(r.LimitGroup) {
 		if len(a.SKUs) >= r.Limit {
 			break

@@ -9,7 +9,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/wording"
 	"stockade/router/api"
-	"stockade/router/opening"
+	"stockade/router/warnings"
 )
 
 // ShowBulkResult prints how many SKUs a bulk change modified, and why others were rejected.
@@ -87,6 +87,6 @@ func ShowEffectOfCounts(w io.Writer, r *api.BulkResult, happenedAt api.Time) {
 // ShowWaitlistEntries prints how many waitlist entries get the units of a restock first, if there are any.
 func ShowWaitlistEntries(w io.Writer, r *api.BulkResult) {
 	if r.WaitlistEntries > 0 {
-		fmt.Fprintln(w, opening.DescribeServedFirst(r.WaitlistEntries))
+		fmt.Fprintln(w, warnings.WaitlistServedFirst(r.WaitlistEntries))
 	}
 }

@@ -310,20 +310,16 @@ export interface BulkResult {
    */
   untimed_counts?: number
   /**
-   * Says that the change or the undo does nothing, or more than you probably meant, and what to do. For example, it
-   * selects no SKU, or admits waiting buyers.
+   * Describes an effect of the change or the undo that you should know about. For example, it admits waiting buyers.
    */
   warning?: string
   /** The objections that would reject the change or the undo. Present only in a dry run. */
   objections?: Objection[]
   /** `true` if a dry run could not check one of its effects, which `warning` then names. */
   unchecked?: boolean
-  /**
-   * Says that the change or the undo makes the SKUs of a limit group differ, as `POST /v1/bulk/check` does. Present
-   * only in a dry run.
-   */
+  /** Says that the change or the undo makes the SKUs of a limit group differ, as `POST /v1/bulk/check` does. */
   divergence?: string
-  /** Says that a waitlist is served ahead of a new start. Present only in a dry run. */
+  /** Says that a waitlist is served ahead of a new start. */
   old_waitlist?: string
   /** The number of waitlist entries that a restock serves first. Absent in a retry. */
   waitlist_entries?: number
@@ -398,7 +394,7 @@ export interface ClearedWaitlist {
    * again.
    */
   pending_shards?: number[]
-  /** Says that the request had no effect, because the SKU is a bundle, and names the components. */
+  /** Describes an effect of the change that you should know about. */
   warning?: string
 }
 
@@ -1141,7 +1137,7 @@ export interface ResetBuyers {
    * is needed.
    */
   pending_shards?: number[]
-  /** Says that the request had no effect, because the SKU is a bundle, and names the components. */
+  /** Describes an effect of the change that you should know about. */
   warning?: string
 }
 
@@ -1289,10 +1285,7 @@ export interface SKU {
    * Absent for all other SKUs.
    */
   tracked?: boolean
-  /**
-   * Says that a change did nothing, or more than you probably meant, and what to do. Present only in the response to
-   * that change.
-   */
+  /** Describes an effect of a change that you should know about. Present only in the response to that change. */
   warning?: string
 }
 
@@ -1476,10 +1469,7 @@ export interface SKUVersion {
    * them when they are reachable again. Present only in the response to such a change.
    */
   pending_shards?: number[]
-  /**
-   * Says that a change did nothing, or more than you probably meant, and what to do. Present only in the response to
-   * that change.
-   */
+  /** Describes an effect of a change that you should know about. Present only in the response to that change. */
   warning?: string
 }
 
@@ -2422,8 +2412,8 @@ export interface MoveRequest {
 
 export interface ChangeSkusRequest {
   /**
-   * Set to `1` to see how many SKUs are selected, whether waiting buyers would be admitted, and the effects on the
-   * stock, without changing anything.
+   * Set to `1` to see how many SKUs are selected, the objections, whether waiting buyers would be admitted, and the
+   * effects on the stock, without changing anything.
    */
   dry_run?: '' | '0' | '1' | 'false' | 'true' | undefined
   /** Selects SKUs by name, up to 100,000. */
@@ -3491,14 +3481,11 @@ export class Stockade {
    *
    * - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
    *   `If-None-Match: *` to make sure that no existing SKU is replaced.
-   * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Unless you send
-   *   `If-Match`, the response names those fields in `warning`. A paused SKU stays paused. To change only some fields,
-   *   use `PATCH`.
+   * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Send `If-Match` to
+   *   confirm that, with the SKU's ETag or `*`. A paused SKU stays paused. To change only some fields, use `PATCH`.
    *
-   * If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately. To
-   * prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the same
-   * request with `If-Match: *` or with the SKU's ETag in `If-Match`. The same rule protects `draw_seconds` until the
-   * draw has ended.
+   * Without `If-Match`, a request that would reset a field by omitting it fails with `rules-dropped`. The code is
+   * `sale-start-dropped` if the request would remove a future `sale_starts_at`, or a draw that has not ended.
    *
    * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
    * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
@@ -3524,14 +3511,11 @@ export class Stockade {
    *
    * - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
    *   `If-None-Match: *` to make sure that no existing SKU is replaced.
-   * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Unless you send
-   *   `If-Match`, the response names those fields in `warning`. A paused SKU stays paused. To change only some fields,
-   *   use `PATCH`.
+   * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Send `If-Match` to
+   *   confirm that, with the SKU's ETag or `*`. A paused SKU stays paused. To change only some fields, use `PATCH`.
    *
-   * If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately. To
-   * prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the same
-   * request with `If-Match: *` or with the SKU's ETag in `If-Match`. The same rule protects `draw_seconds` until the
-   * draw has ended.
+   * Without `If-Match`, a request that would reset a field by omitting it fails with `rules-dropped`. The code is
+   * `sale-start-dropped` if the request would remove a future `sale_starts_at`, or a draw that has not ended.
    *
    * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
    * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
@@ -3603,7 +3587,8 @@ export class Stockade {
    *
    * - The SKU is paused, or its sale has ended.
    * - No units are reserved.
-   * - If you have ever reported a shipment of the SKU, all of its sold units have shipped.
+   * - All sold units have shipped. If you have never reported a shipment of the SKU, `allow=sold-units` overrides this
+   *   condition.
    * - The SKU is not a component of a bundle.
    *
    * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
@@ -3620,7 +3605,8 @@ export class Stockade {
    *
    * - The SKU is paused, or its sale has ended.
    * - No units are reserved.
-   * - If you have ever reported a shipment of the SKU, all of its sold units have shipped.
+   * - All sold units have shipped. If you have never reported a shipment of the SKU, `allow=sold-units` overrides this
+   *   condition.
    * - The SKU is not a component of a bundle.
    *
    * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
@@ -3925,10 +3911,12 @@ export class Stockade {
    *
    * Then set exactly one action:
    *
-   * - `paused` pauses or resumes each SKU.
+   * - `paused` pauses or resumes each SKU. A pause whose `prefix` or `search` matches no SKU gets 400, unless `expect`
+   *   is 0.
    * - `rules` updates the policy of each SKU.
    * - `delta` adds units to each SKU or removes units from it.
-   * - `sold_before` marks earlier sales as shipped.
+   * - `sold_before` marks earlier sales as shipped. It skips bundles, but rejects a bundle in `skus` whose components
+   *   are not selected too.
    * - `delete` deletes each SKU, under the conditions of `DELETE /v1/skus/{sku}`.
    *
    * `paused`, `rules`, `delta` and `delete` require the `staff` role. Only `sold_before` is allowed with the `stock`
@@ -3938,9 +3926,9 @@ export class Stockade {
    * `total`. Send that number in the `expect` field of the real request, so that the request fails if the number has
    * changed.
    *
-   * A bulk change is not a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons` in
-   * the response. The node completes the change even if the client disconnects. The audit log records the change as one
-   * entry.
+   * An objection rejects the whole change with status 409, before any SKU is changed. Otherwise, a bulk change is not a
+   * transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons` in the response. The node
+   * completes the change even if the client disconnects. The audit log records the change as one entry.
    *
    * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` or `delete` cannot be
    * undone.

@@ -33,7 +33,7 @@ var objectionDefinitions = []definition{
 func defineObjection(code, title, what, do string) definition {
 	return definition{Explanation: api.Explanation{
 		Code: code, Status: http.StatusConflict, Title: title, What: what,
-		Do: do + " If the change is intended, repeat it with the query parameter allow=" + code + ", or with the flag --allow " + code + ".",
+		Do: do + " If the change is intended, repeat it with this code in the query parameter allow, or in the flag --allow.",
 	}}
 }
 

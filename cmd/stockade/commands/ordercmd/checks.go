@@ -11,7 +11,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
 	"stockade/router/api"
-	"stockade/router/bulk"
+	"stockade/router/plan"
 	"stockade/router/warnings"
 )
 
@@ -101,7 +101,7 @@ func readLastCount(cmd *cobra.Command, lines []api.Line) (last *api.LastCount) {
 		return nil
 	}
 	for i := range list.Data {
-		last = bulk.LaterCount(last, list.Data[i].SKU, list.Data[i].LastCountedAt)
+		last = plan.LaterCount(last, list.Data[i].SKU, list.Data[i].LastCountedAt)
 	}
 	return last
 }

@@ -12,7 +12,7 @@ import (
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/wording"
 	"stockade/router/api"
-	"stockade/router/bulk"
+	"stockade/router/plan"
 )
 
 // formatPolicyPatch lists the fields that a JSON merge patch sets in a SKU policy. It omits long values.
@@ -90,9 +90,9 @@ func showImportSummary(w io.Writer, s *api.ImportSummary, hasRecountCutoff bool)
 // showImportShipments prints the stock of the SKUs for which the user has said what had shipped. It points out
 // --recount-shipped if that flag could matter, unless a warning already does.
 func showImportShipments(w io.Writer, s *api.ImportSummary, hasRecountCutoff bool) {
-	report := bulk.MergeShipments(nil, s.Shipments)
+	report := plan.MergeShipments(nil, s.Shipments)
 	if hasRecountCutoff {
-		report = bulk.MergeShipments(report, s.RecountShipments)
+		report = plan.MergeShipments(report, s.RecountShipments)
 	}
 	showShipments(w, report)
 	isShippedIgnored := func(warning api.ImportWarning) bool { return warning.Code == api.ImportWarningShippedIgnored }

@@ -1075,14 +1075,12 @@ class Stockade extends Client
      *
      * - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
      *   `If-None-Match: *` to make sure that no existing SKU is replaced.
-     * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Unless you send
-     *   `If-Match`, the response names those fields in `warning`. A paused SKU stays paused. To change only some
-     *   fields, use `PATCH`.
+     * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Send `If-Match`
+     *   to confirm that, with the SKU's ETag or `*`. A paused SKU stays paused. To change only some fields, use
+     *   `PATCH`.
      *
-     * If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately.
-     * To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the
-     * same request with `If-Match: *` or with the SKU's ETag in `If-Match`. The same rule protects `draw_seconds` until
-     * the draw has ended.
+     * Without `If-Match`, a request that would reset a field by omitting it fails with `rules-dropped`. The code is
+     * `sale-start-dropped` if the request would remove a future `sale_starts_at`, or a draw that has not ended.
      *
      * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
      * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
@@ -1249,7 +1247,8 @@ class Stockade extends Client
      *
      * - The SKU is paused, or its sale has ended.
      * - No units are reserved.
-     * - If you have ever reported a shipment of the SKU, all of its sold units have shipped.
+     * - All sold units have shipped. If you have never reported a shipment of the SKU, `allow=sold-units` overrides
+     *   this condition.
      * - The SKU is not a component of a bundle.
      *
      * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
@@ -1577,10 +1576,12 @@ class Stockade extends Client
      *
      * Then set exactly one action:
      *
-     * - `paused` pauses or resumes each SKU.
+     * - `paused` pauses or resumes each SKU. A pause whose `prefix` or `search` matches no SKU gets 400, unless
+     *   `expect` is 0.
      * - `rules` updates the policy of each SKU.
      * - `delta` adds units to each SKU or removes units from it.
-     * - `sold_before` marks earlier sales as shipped.
+     * - `sold_before` marks earlier sales as shipped. It skips bundles, but rejects a bundle in `skus` whose components
+     *   are not selected too.
      * - `delete` deletes each SKU, under the conditions of `DELETE /v1/skus/{sku}`.
      *
      * `paused`, `rules`, `delta` and `delete` require the `staff` role. Only `sold_before` is allowed with the `stock`
@@ -1590,9 +1591,9 @@ class Stockade extends Client
      * in `total`. Send that number in the `expect` field of the real request, so that the request fails if the number
      * has changed.
      *
-     * A bulk change is not a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons`
-     * in the response. The node completes the change even if the client disconnects. The audit log records the change
-     * as one entry.
+     * An objection rejects the whole change with status 409, before any SKU is changed. Otherwise, a bulk change is not
+     * a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons` in the response. The
+     * node completes the change even if the client disconnects. The audit log records the change as one entry.
      *
      * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` or `delete` cannot be
      * undone.
@@ -1604,8 +1605,9 @@ class Stockade extends Client
      * nothing. Use a new key for each new change. You also need a new key to apply a change again after you have undone
      * it.
      *
-     * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected, whether
-     *     waiting buyers would be admitted, and the effects on the stock, without changing anything.
+     * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected, the
+     *     objections, whether waiting buyers would be admitted, and the effects on the stock, without changing
+     *     anything.
      * @param list<string>|null $skus Selects SKUs by name, up to 100,000.
      * @param string|null $prefix Selects SKUs whose names start with this prefix.
      * @param string|null $search Selects SKUs that match all of these space-separated words, ignoring case. Each word

@@ -7,7 +7,7 @@ import (
 	"stockade/router/api"
 )
 
-func TestOnlyClosesSales(t *testing.T) {
+func TestEmergencyActions(t *testing.T) {
 	now := api.TimeOf(time.Date(2027, time.March, 2, 0, 0, 0, 0, time.UTC))
 	for _, tt := range []struct {
 		action Action
@@ -19,10 +19,18 @@ func TestOnlyClosesSales(t *testing.T) {
 		{Action{Rules: `{"sale_starts_at":"2027-03-03T00:00:00Z"}`}, true},
 		{Action{Rules: `{"sale_starts_at":"2027-03-03T00:00:00Z","draw_seconds":null}`}, false},
 		{Action{Rules: `{"sale_starts_at":"2027-03-01T00:00:00Z"}`}, false},
+		{Action{Rules: `{"sale_ends_at":"2027-03-01T00:00:00Z","limit_group":"tee"}`}, false},
 		{Action{Paused: new(false)}, false},
+		{Action{Paused: new(true)}, true},
+		{Action{Delta: -1}, true},
+		{Action{Delta: 1}, false},
+		{Action{SoldBefore: now}, true},
+		{Action{Delete: true}, false},
 	} {
-		if got := tt.action.OnlyClosesSales(now); got != tt.want {
-			t.Errorf("OnlyClosesSales of %+v returned %v, want %v", tt.action, got, tt.want)
+		rules, err := ParseRules(tt.action.Rules)
+		preview := Preview{Action: tt.action, rules: rules, now: now}
+		if got := preview.isEmergency(); err != nil || got != tt.want {
+			t.Errorf("isEmergency of %+v returned %v with the error %v, want %v", tt.action, got, err, tt.want)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package router
+package plan
 
 import (
 	"testing"
@@ -13,8 +13,8 @@ func TestTimedCountEndsDoubtAboutUntimedCount(t *testing.T) {
 		{TimedAt: now - 2000, UntimedAt: now - 1000}: true,
 		{TimedAt: now - 1000, UntimedAt: now - 2000}: false,
 	} {
-		if got := MayBeInUntimedCount(0, counts, now); got != want {
-			t.Errorf("after the counts %+v, MayBeInUntimedCount returned %t, want %t", counts, got, want)
+		if got := countNotes(0, counts, now).MayBeUntimed; got != want {
+			t.Errorf("after the counts %+v, MayBeUntimed is %t, want %t", counts, got, want)
 		}
 	}
 }

@@ -1,0 +1,217 @@
+package plan
+
+import (
+	"stockade/allocator"
+	"stockade/internal/wording"
+	"stockade/router/api"
+)
+
+// Change is what one request does to one SKU. Its parts apply in the order of the fields, and each part is optional.
+type Change struct {
+	SKU string
+
+	InitialUnits  int64 // The stock of a new SKU, which also needs Policy.
+	Shipment      *Shipment
+	Count         *Count
+	RevertedUnits int64                // The units that an undo adds, or removes even if buyers have taken them.
+	Policy        *api.PatchSKURequest // The whole new policy.
+	Movement      *Movement
+	Paused        *bool
+	EndsStop      bool // The change ends a stop of all sales.
+	Delete        bool
+
+	IsUndo  bool
+	Allowed Allowed
+}
+
+// Shipment marks sold units as shipped.
+type Shipment struct {
+	Units      int64    // The units that the shards would ship, or 0 if the caller does not need the resulting stock.
+	HappenedAt api.Time // Zero means now.
+}
+
+// Count is an inventory count.
+type Count struct {
+	OnHand int64 // The stock that the count leaves after the later movements, which only the anchor shard knows.
+}
+
+// Movement is a restock or an adjustment.
+type Movement struct {
+	Delta         int64
+	HappenedAt    api.Time // Zero means now.
+	AllowNegative bool     // A loss may cause a shortfall.
+}
+
+// Facts are the inputs of a plan besides the SKU and the change.
+type Facts struct {
+	Now api.Time
+	// Components has the states of a bundle's components, by name. It is needed only if a plan has asked for it.
+	Components map[string]*State
+}
+
+// Plan says what a change does to a SKU.
+type Plan struct {
+	Change *Change
+	Before *State // Before is nil for a new SKU.
+	After  *State // After is nil for a deleted SKU. It lacks any part of the change that is rejected.
+
+	Rejection  *Rejection      // The first part that the ledger would reject.
+	Objections []api.Objection // The objections that the change does not allow. A rejection takes precedence.
+	Notes
+
+	// The objections are incomplete while one of these fields is set. Read the missing state, and plan again.
+	NeedsStock      bool
+	NeedsComponents bool
+
+	now api.Time
+}
+
+// Rejection is a reason why a change cannot be applied. It has either a code or field errors.
+type Rejection struct {
+	Code                        allocator.Code
+	Requested, Available, Limit int64
+	Errors                      []api.FieldError
+}
+
+// Notes describe a correct result that users should know about.
+type Notes struct {
+	Opening              Opening // How the change admits waiting buyers.
+	WaitlistAheadOfStart int64   // The waitlist entries that are served first at a new start.
+	WaitlistGettingUnits int64   // The waitlist entries that get the added units first.
+	DiscardedUnits       int64   // The sold units that a deletion discards.
+	Count                CountNotes
+}
+
+// For returns the plan of a change. before is nil if the change creates the SKU.
+func For(before *State, c *Change, facts Facts) Plan {
+	p := Plan{Change: c, Before: before, now: facts.Now}
+	if before == nil {
+		p.After = &State{SKU: c.SKU, Settings: *c.Policy, Stock: &Stock{OnHand: c.InitialUnits, SafetyStock: c.Policy.SafetyStock}}
+	} else {
+		p.After = before.clone()
+	}
+	p.applyParts()
+	if p.After != nil {
+		p.noteWaitlist()
+		p.checkSale(facts)
+	}
+	return p
+}
+
+func (p *Plan) applyParts() {
+	c, stock := p.Change, p.After.Stock
+	if c.Shipment != nil {
+		p.ship(c.Shipment)
+	}
+	if c.Count != nil {
+		p.count(c.Count)
+	}
+	if stock != nil {
+		stock.OnHand += c.RevertedUnits
+	}
+	if c.Policy != nil && p.Before != nil {
+		p.setPolicy(c.Policy)
+	}
+	if c.Movement != nil {
+		p.move(c.Movement)
+	}
+	if c.Paused != nil {
+		p.After.Paused = *c.Paused
+	}
+	if c.EndsStop {
+		p.After.StoppedSince = 0
+	}
+	if c.Delete {
+		p.delete()
+	}
+}
+
+// reject records why a part of the change cannot be applied, unless an earlier part is rejected too.
+func (p *Plan) reject(r Rejection) {
+	if p.Rejection == nil {
+		p.Rejection = &r
+	}
+}
+
+// setPolicy replaces the policy. A higher safety stock must come from the available units.
+func (p *Plan) setPolicy(policy *api.PatchSKURequest) {
+	if errs := ValidateSaleEnd(&policy.PolicyRequest, p.now); errs != nil {
+		p.reject(Rejection{Errors: errs})
+		return
+	}
+	if stock := p.After.Stock; stock != nil {
+		if p.rejectIfUnavailable(policy.SafetyStock - stock.SafetyStock) {
+			return
+		}
+		stock.SafetyStock = policy.SafetyStock
+	}
+	p.After.Settings = *policy
+}
+
+// ValidateSaleEnd checks that a draw that has not started ends before its sale. Most turns are near the end of a draw, so
+// an earlier end is a mistake in the schedule. Once the draw has started, its sale can end at any time.
+func ValidateSaleEnd(p *api.PolicyRequest, now api.Time) []api.FieldError {
+	endsDuringDraw := p.SaleStartsAt < p.SaleEndsAt && p.SaleEndsAt <= lastTurn(p)
+	if !endsDuringDraw || p.SaleStartsAt <= now {
+		return nil
+	}
+	return []api.FieldError{api.FieldAtf("/sale_ends_at", "must be more than %s after the start, so that every buyer "+
+		"gets a turn in the draw: end the sale later", wording.Count(p.DrawSeconds, "second"))}
+}
+
+// delete deletes a SKU that is paused or has ended, and whose units no buyer is known to wait for.
+func (p *Plan) delete() {
+	stock := p.After.Stock
+	if stock == nil {
+		p.NeedsStock = true
+		return
+	}
+	held := stock.Reserved
+	if stock.protectsSoldUnits() {
+		held += stock.Committed
+	} else if p.After.HasOwnStock() {
+		p.DiscardedUnits = stock.Committed
+	}
+	switch {
+	case !p.After.Paused && !p.After.hasEnded(p.now):
+		p.reject(Rejection{Code: allocator.CodeSKUOnSale})
+	case held > 0:
+		p.reject(Rejection{Code: allocator.CodeTooFewAvailableToRemove, Requested: held})
+	default:
+		p.objectToDiscardedUnits()
+		p.After = nil
+	}
+}
+
+// noteWaitlist notes the waitlist entries that are served ahead of other buyers because of the change.
+func (p *Plan) noteWaitlist() {
+	if p.Before == nil || p.Before.Stock == nil {
+		return
+	}
+	before, after := p.Before.Stock, p.After.Stock
+	start := p.After.Settings.SaleStartsAt
+	if p.now < start && (start != p.Before.Settings.SaleStartsAt || p.schedulesNewDraw()) {
+		p.WaitlistAheadOfStart = before.WaitlistEntries
+	}
+	addsUnits := max(0, after.OnHand)+p.ShippedUnits() > max(0, before.OnHand)
+	if addsUnits && (p.Change.Count != nil || p.Change.Movement != nil) {
+		p.WaitlistGettingUnits = before.WaitlistEntries
+	}
+}
+
+// UnitsPutOnSale returns the units that buyers can reserve at once after the change, but not before it. goesOnSale is also
+// true if the change opens a SKU that has no units of its own.
+func (p *Plan) UnitsPutOnSale() (units int64, goesOnSale bool) {
+	if p.After == nil || !p.After.isOpen(p.now) {
+		return 0, false
+	}
+	wasOpen := p.Before != nil && p.Before.isOpen(p.now)
+	if !p.After.HasOwnStock() {
+		return 0, !wasOpen
+	}
+	units = p.After.ReservableUnits()
+	if wasOpen {
+		units = max(0, units-p.Before.ReservableUnits())
+	}
+	return units, units > 0
+}

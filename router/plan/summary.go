@@ -1,0 +1,149 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"stockade/internal/wording"
+	"stockade/router/api"
+	"stockade/router/warnings"
+)
+
+// Summary adds up the plans of one request. The zero value is the summary of no SKUs.
+type Summary struct {
+	// IsPreview includes the sold units of SKUs that cannot be deleted yet, because the user may be about to pause them.
+	IsPreview bool
+	// Groups needs further reads. The caller adds its objections with AddObjections, and sets Divergence.
+	Groups     Groups
+	Divergence string
+
+	objections   []api.Objection // One for each code, with the detail of its first SKU.
+	openings     [openingCount]affectedSKUs
+	oldWaitlists affectedSKUs
+
+	stock           api.BulkResult // Only the fields about the stock are set.
+	includedWarning string         // The warning for the first SKU whose count includes the movement.
+}
+
+// affectedSKUs are the SKUs that have a note, with the sum of their units or waitlist entries.
+type affectedSKUs struct {
+	names []string
+	total int64
+}
+
+func (a *affectedSKUs) add(sku string, amount int64) {
+	a.names = append(a.names, sku)
+	a.total += amount
+}
+
+// Add adds the plan of one SKU. A rejected SKU has neither objections nor notes, because it does not change.
+func (s *Summary) Add(p *Plan) {
+	sku := p.Change.SKU
+	if p.Rejection == nil || s.IsPreview {
+		s.stock.UnshippedUnits += p.DiscardedUnits
+	}
+	if p.Rejection != nil {
+		return
+	}
+	s.AddObjections(p.Objections)
+	s.Groups.Add(p)
+	if p.Opening != AdmitsNobody { // A SKU without units counts too, because it can be restocked and its waitlist can be joined.
+		s.openings[p.Opening].add(sku, p.After.ReservableUnits())
+	}
+	if p.WaitlistAheadOfStart > 0 {
+		s.oldWaitlists.add(sku, p.WaitlistAheadOfStart)
+	}
+	s.stock.WaitlistEntries += p.WaitlistGettingUnits
+	s.addCountNotes(p)
+}
+
+func (s *Summary) addCountNotes(p *Plan) {
+	sku, notes := p.Change.SKU, &p.Count
+	s.stock.LastCount = LaterCount(s.stock.LastCount, sku, notes.CountedAt)
+	if notes.IsRecent {
+		s.stock.RecentCounts = WithRecentCount(s.stock.RecentCounts, sku, notes.CountedAt)
+	}
+	if notes.MayBeUntimed {
+		s.stock.UntimedCounts++
+	}
+	if !notes.IncludesMovement {
+		return
+	}
+	s.stock.IncludedInCount++
+	if s.includedWarning == "" {
+		s.includedWarning = sku + ": " + p.IncludedInCountWarning(time.UTC)
+	}
+}
+
+// IncludedInCountWarning returns the warning for a movement or a shipment that the SKU's last count already includes, or "".
+func (p *Plan) IncludedInCountWarning(zone *time.Location) string {
+	switch c := p.Change; {
+	case !p.Count.IncludesMovement:
+		return ""
+	case c.Movement != nil:
+		return warnings.IncludedInCount(c.Movement.HappenedAt, p.Count.CountedAt, zone)
+	default:
+		return warnings.IncludedInCount(c.Shipment.HappenedAt, p.Count.CountedAt, zone)
+	}
+}
+
+// AddObjections adds objections, and merges those that have the same code.
+func (s *Summary) AddObjections(objections []api.Objection) {
+	for _, o := range objections {
+		i := slices.IndexFunc(s.objections, func(known api.Objection) bool { return known.Code == o.Code })
+		if i < 0 {
+			s.objections = append(s.objections, o)
+			continue
+		}
+		merged := &s.objections[i]
+		merged.Count += o.Count
+		if len(merged.SKUs) < maxListedSKUs {
+			merged.SKUs = slices.Concat(merged.SKUs, o.SKUs)
+		}
+	}
+}
+
+// Objections returns one objection for each code, or nil.
+func (s *Summary) Objections() []api.Objection {
+	objections := slices.Clone(s.objections)
+	for i := range objections {
+		if o := &objections[i]; o.Count > 1 && o.Code != api.ObjectionUnknownExclusion { // Its detail has all names.
+			o.Detail += fmt.Sprintf(" The same applies to %s (%s).", wording.Count(o.Count-1, "other SKU"), listNames(o.SKUs[1:]))
+		}
+	}
+	return objections
+}
+
+// OpeningCheck returns the findings about waiting buyers and limit groups.
+func (s *Summary) OpeningCheck() api.OpeningCheck {
+	check := api.OpeningCheck{
+		Objections:       s.Objections(),
+		InterruptedDraws: s.openings[InterruptedDraw].names,
+		Divergence:       s.Divergence,
+		OldWaitlist:      DescribeWaitlistsAheadOfStart(s.oldWaitlists.total, s.oldWaitlists.names),
+	}
+	for opening, affected := range s.openings {
+		if len(affected.names) > 0 {
+			check.SKUs += len(affected.names)
+			check.Units += affected.total
+			check.Warning = warnings.Join(check.Warning, fmt.Sprintf(openingFormats[opening], DescribeUnits(affected.total, affected.names)))
+		}
+	}
+	return check
+}
+
+// AddTo adds all findings to the result of a bulk change or an undo.
+func (s *Summary) AddTo(result *api.BulkResult) {
+	check := s.OpeningCheck()
+	result.Objections = check.Objections
+	result.Warning = warnings.Join(s.includedWarning, check.Warning, result.Warning)
+	result.Divergence = check.Divergence
+	result.OldWaitlist = check.OldWaitlist
+	result.UnshippedUnits = s.stock.UnshippedUnits
+	result.WaitlistEntries = s.stock.WaitlistEntries
+	result.LastCount = s.stock.LastCount
+	result.RecentCounts = s.stock.RecentCounts
+	result.IncludedInCount = s.stock.IncludedInCount
+	result.UntimedCounts = s.stock.UntimedCounts
+}

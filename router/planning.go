@@ -1,0 +1,179 @@
+package router
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"stockade/allocator"
+	"stockade/router/api"
+	"stockade/router/plan"
+	"stockade/shard/shardrpc"
+)
+
+// This file reads the state that package plan needs. A failed read is an error only if an objection depends on it.
+
+// StateOf returns the planner's view of a SKU. The stock may have only the report of the anchor shard.
+func (r *core) StateOf(stock *Stock) *plan.State {
+	anchor := stock.Anchor
+	state := &plan.State{
+		SKU:          string(anchor.SKU),
+		Settings:     SettingsAsPatch(anchor),
+		Version:      anchor.Policy.PublicVersion(),
+		Incarnation:  anchor.Policy.Incarnation,
+		CreatedAt:    api.Time(anchor.Created),
+		UpdatedAt:    api.Time(anchor.Updated),
+		Counts:       anchor.Counts,
+		Paused:       anchor.Policy.Paused,
+		PausedSince:  r.pausedSince(anchor),
+		StoppedSince: r.SalesStoppedSince(),
+	}
+	if len(stock.Cut) > 0 {
+		state.Stock = stock.PlannedStock()
+	}
+	return state
+}
+
+// AnchorState is StateOf for a SKU of which only the anchor shard was read.
+func (r *core) AnchorState(anchor *allocator.BucketReport) *plan.State {
+	return r.StateOf(&Stock{Anchor: anchor})
+}
+
+// PlannedStock returns the planner's view of the stock.
+func (s *Stock) PlannedStock() *plan.Stock {
+	levels := s.TotalLevels()
+	return &plan.Stock{
+		OnHand:          levels.Booked + int64(s.Anchor.Counts.Correction),
+		Reserved:        levels.Reserved,
+		Committed:       levels.Committed,
+		SafetyStock:     levels.SafetyStock,
+		Backordered:     levels.Backordered,
+		WaitlistEntries: s.WaitlistEntries(),
+		HasShipments:    s.HasShipments(),
+	}
+}
+
+// ForEachAnchor is like ForEachStock, but needs only the anchor shards. Each Stock has nothing but their report.
+func (r *skuOps) ForEachAnchor(ctx context.Context, skus []allocator.SKU, visit func(*Stock)) error {
+	for part := range slices.Chunk(skus, shardrpc.MaxSKUsPerBucketsRequest) {
+		reports := make([]allocator.BucketReport, len(part))
+		skuAt := func(i int) allocator.SKU { return part[i] }
+		err := r.queryAnchors(ctx, len(part), skuAt, func(ctx context.Context, group anchorGroup) error {
+			return r.readAnchorGroup(ctx, group, reports)
+		})
+		if err != nil {
+			return err
+		}
+		for i := range reports {
+			if reports[i].HasBucket {
+				visit(&Stock{Anchor: &reports[i]})
+			}
+		}
+	}
+	return nil
+}
+
+// AsSKUs converts names to the ledger's type.
+func AsSKUs(skus []string) []allocator.SKU {
+	names := make([]allocator.SKU, len(skus))
+	for i, sku := range skus {
+		names[i] = allocator.SKU(sku)
+	}
+	return names
+}
+
+// PlanItem is the change of one SKU.
+type PlanItem struct {
+	Before *plan.State // Before is nil for a new SKU.
+	Change *plan.Change
+}
+
+// PlanChanges returns the plan of each item at the given time. It reads the stock or the components of a SKU if an objection
+// depends on them. The objections that span SKUs come from CheckGroupSpellings.
+func (r *Router) PlanChanges(ctx context.Context, items []PlanItem, now api.Time) ([]plan.Plan, error) {
+	plans := make([]plan.Plan, len(items))
+	var incomplete []int
+	var lackStock []allocator.SKU
+	components := make(map[allocator.SKU]bool)
+	for i, item := range items {
+		p := &plans[i]
+		*p = plan.For(item.Before, item.Change, plan.Facts{Now: now})
+		if p.NeedsStock || p.NeedsComponents {
+			incomplete = append(incomplete, i)
+		}
+		if p.NeedsStock {
+			lackStock = append(lackStock, allocator.SKU(item.Change.SKU))
+		}
+		if p.NeedsComponents {
+			for _, component := range item.Before.Settings.Components {
+				components[allocator.SKU(component.SKU)] = true
+			}
+		}
+	}
+	if incomplete == nil {
+		return plans, nil
+	}
+	stocks := make(map[string]*plan.Stock)
+	if err := r.ForEachStock(ctx, lackStock, func(s *Stock) { stocks[string(s.Anchor.SKU)] = s.PlannedStock() }); err != nil {
+		return nil, err
+	}
+	facts := plan.Facts{Now: now, Components: make(map[string]*plan.State)}
+	addComponent := func(s *Stock) { facts.Components[string(s.Anchor.SKU)] = r.StateOf(s) }
+	if err := r.ForEachAnchor(ctx, slices.Sorted(maps.Keys(components)), addComponent); err != nil {
+		return nil, err
+	}
+	for _, i := range incomplete {
+		before := *items[i].Before
+		if plans[i].NeedsStock {
+			before.Stock = stocks[before.SKU] // It stays nil if the SKU was deleted, which the command will find out.
+		}
+		plans[i] = plan.For(&before, items[i].Change, facts)
+	}
+	return plans, nil
+}
+
+// PlanChange is PlanChanges for one SKU.
+func (r *Router) PlanChange(ctx context.Context, item PlanItem, now api.Time) (*plan.Plan, error) {
+	plans, err := r.PlanChanges(ctx, []PlanItem{item}, now)
+	if err != nil {
+		return nil, err
+	}
+	return &plans[0], nil
+}
+
+// checkSingleChange returns the error with which the objections reject a request for one SKU, or nil if there are none. Other
+// rejections are left to the ledger, which stores them under the request's key.
+func (r *Router) checkSingleChange(ctx context.Context, item PlanItem) error {
+	p, err := r.PlanChange(ctx, item, api.TimeOf(r.logTime()))
+	if err != nil {
+		return err
+	}
+	var groups plan.Groups
+	groups.Add(p)
+	spellings, err := r.CheckGroupSpellings(ctx, &groups)
+	p.Objections = append(p.Objections, spellings...)
+	if err != nil || len(p.Objections) == 0 {
+		return err
+	}
+	return PlanError(p)
+}
+
+// PlanError returns the rejection of a plan as a *Rejection or an *Invalid, or else its objections as an *Objected. It returns
+// nil if the plan has neither.
+func PlanError(p *plan.Plan) error {
+	switch rejection := p.Rejection; {
+	case rejection != nil && rejection.Errors != nil:
+		return &Invalid{rejection.Errors}
+	case rejection != nil:
+		return &Rejection{
+			Code:      rejection.Code,
+			SKU:       allocator.SKU(p.Change.SKU),
+			Requested: allocator.Quantity(rejection.Requested),
+			Available: allocator.Quantity(rejection.Available),
+			Limit:     allocator.Quantity(rejection.Limit),
+		}
+	case len(p.Objections) > 0:
+		return &Objected{p.Objections}
+	}
+	return nil
+}
