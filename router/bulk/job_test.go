@@ -13,13 +13,14 @@ import (
 
 	"stockade/allocator"
 	"stockade/router/api"
+	"stockade/router/plan"
 )
 
 // TestStoredNames pins the JSON names of stored data, which other releases must be able to read.
 func TestStoredNames(t *testing.T) {
 	e := jobEntry{
 		AttemptID: "a", SKUs: []string{"mug"}, StartsUndo: true,
-		Header: &jobHeader{Fingerprint: "f", Action: Action{Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, SoldBefore: 3, Delete: true, Import: true, Reference: "r"}},
+		Header: &jobHeader{Fingerprint: "f", Allow: "none", Action: Action{Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, SoldBefore: 3, Delete: true, Import: true, Reference: "r"}},
 		Steps: []step{
 			{SKUIndex: 1, State: stepPlanned, PlanVersion: 2, Incarnation: 3, Before: `{"low_at":null}`, After: `{"low_at":1}`, At: 4},
 			{State: stepRejected, Code: "c", Detail: "d"}, {State: stepChanged}, {State: stepUnchanged},
@@ -31,7 +32,7 @@ func TestStoredNames(t *testing.T) {
 		},
 	}
 	const wantEntry = `{"attempt":"a","skus":["mug"],"header":{"fingerprint":"f","paused":true,"rules":{"low_at":1},` +
-		`"delta":2,"sold_before":"1970-01-01T00:00:00.003Z","delete":true,"import":true,"reference":"r"},"steps":[{"i":1,"state":"planned",` +
+		`"delta":2,"sold_before":"1970-01-01T00:00:00.003Z","delete":true,"import":true,"reference":"r","allow":"none"},"steps":[{"i":1,"state":"planned",` +
 		`"version":2,"born":3,"before":{"low_at":null},"after":{"low_at":1},"at":"1970-01-01T00:00:00.004Z"},` +
 		`{"i":0,"state":"rejected","code":"c","detail":"d"},{"i":0,"state":"changed"},{"i":0,"state":"same"},` +
 		`{"i":0,"state":"reverted","shortfall":1},{"i":0},{"i":0,"row":{"creates":true,"initial":1,"kept":true,"delivered":2,` +
@@ -50,6 +51,16 @@ func TestStoredNames(t *testing.T) {
 		`"at":"1970-01-01T00:00:00.004Z","undone":true,"skus":["a&b"]}`
 	if got, err := json.Marshal(&p); string(got) != wantChunk {
 		t.Errorf("the format 5 undo chunk is stored as\n%s (%v), want\n%s", got, err, wantChunk)
+	}
+}
+
+// TestJobOfAnEarlierReleaseMeetsNoObjection matters because such a job may continue after an upgrade.
+func TestJobOfAnEarlierReleaseMeetsNoObjection(t *testing.T) {
+	for allow, want := range map[string]bool{"": true, plan.Allowed{}.String(): false, api.ObjectionSoldUnits: true} {
+		header := jobHeader{Allow: allow}
+		if got := header.allowed().Has(api.ObjectionSoldUnits); got != want {
+			t.Errorf("a job that has stored %q overrides sold-units: %t, want %t", allow, got, want)
+		}
 	}
 }
 
