@@ -48,7 +48,8 @@ func (r *stockOps) LimitGroupMembers(
 // depend on the size of the catalog.
 func (r *stockOps) CheckGroupSpellings(ctx context.Context, groups *plan.Groups) ([]api.Objection, error) {
 	sizes := make(map[string]int)
-	for names := range slices.Chunk(groups.Joined(), shardrpc.MaxSKUsPerListOrLookup) {
+	joined := slices.Compact(slices.Sorted(maps.Values(groups.Joiners())))
+	for names := range slices.Chunk(joined, shardrpc.MaxSKUsPerListOrLookup) {
 		responses, err := r.listAtAllAnchors(ctx, shardrpc.ListSKUsRequest{SpellingsOfGroups: names})
 		if err != nil {
 			return nil, err

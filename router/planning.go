@@ -88,63 +88,67 @@ type PlanItem struct {
 	Change *plan.Change
 }
 
-// PlanChanges returns the plan of each item at the given time. It reads the stock or the components of a SKU if an objection
-// depends on them. The objections that span SKUs come from CheckGroupSpellings.
+// PlanChanges returns the plan of each item at the given time. It reads the stock of a SKU if an objection depends on it, and
+// the components of a bundle that opens. The objections that span SKUs come from CheckGroupSpellings.
 func (r *Router) PlanChanges(ctx context.Context, items []PlanItem, now api.Time) ([]plan.Plan, error) {
 	plans := make([]plan.Plan, len(items))
-	var incomplete []int
+	var incomplete []*plan.Plan
+	for i, item := range items {
+		plans[i] = plan.For(item.Before, item.Change, plan.Facts{Now: now})
+		if p := &plans[i]; p.NeedsStock || p.WantsComponents {
+			incomplete = append(incomplete, p)
+		}
+	}
+	return plans, r.completePlans(ctx, incomplete, now)
+}
+
+// PlanObjections is PlanChanges for one SKU whose notes the caller does not need.
+func (r *Router) PlanObjections(ctx context.Context, item PlanItem, now api.Time) (*plan.Plan, error) {
+	p := new(plan.For(item.Before, item.Change, plan.Facts{Now: now}))
+	if !p.NeedsStock && !p.NeedsComponents {
+		return p, nil
+	}
+	return p, r.completePlans(ctx, []*plan.Plan{p}, now)
+}
+
+// completePlans reads the state that some plans have asked for, and replaces the plans.
+func (r *Router) completePlans(ctx context.Context, plans []*plan.Plan, now api.Time) error {
 	var lackStock []allocator.SKU
 	components := make(map[allocator.SKU]bool)
-	for i, item := range items {
-		p := &plans[i]
-		*p = plan.For(item.Before, item.Change, plan.Facts{Now: now})
-		if p.NeedsStock || p.NeedsComponents {
-			incomplete = append(incomplete, i)
-		}
+	for _, p := range plans {
 		if p.NeedsStock {
-			lackStock = append(lackStock, allocator.SKU(item.Change.SKU))
+			lackStock = append(lackStock, allocator.SKU(p.Change.SKU))
 		}
-		if p.NeedsComponents {
-			for _, component := range item.Before.Settings.Components {
+		if p.WantsComponents {
+			for _, component := range p.Before.Settings.Components {
 				components[allocator.SKU(component.SKU)] = true
 			}
 		}
 	}
-	if incomplete == nil {
-		return plans, nil
-	}
 	stocks := make(map[string]*plan.Stock)
 	if err := r.ForEachStock(ctx, lackStock, func(s *Stock) { stocks[string(s.Anchor.SKU)] = s.PlannedStock() }); err != nil {
-		return nil, err
+		return err
 	}
 	facts := plan.Facts{Now: now, Components: make(map[string]*plan.State)}
 	addComponent := func(s *Stock) { facts.Components[string(s.Anchor.SKU)] = r.StateOf(s) }
-	if err := r.ForEachAnchor(ctx, slices.Sorted(maps.Keys(components)), addComponent); err != nil {
-		return nil, err
+	err := r.ForEachAnchor(ctx, slices.Sorted(maps.Keys(components)), addComponent)
+	if err != nil && slices.ContainsFunc(plans, func(p *plan.Plan) bool { return p.NeedsComponents }) {
+		return err
 	}
-	for _, i := range incomplete {
-		before := *items[i].Before
-		if plans[i].NeedsStock {
+	for _, p := range plans {
+		before := *p.Before
+		if p.NeedsStock {
 			before.Stock = stocks[before.SKU] // It stays nil if the SKU was deleted, which the command will find out.
 		}
-		plans[i] = plan.For(&before, items[i].Change, facts)
+		*p = plan.For(&before, p.Change, facts)
 	}
-	return plans, nil
-}
-
-// PlanChange is PlanChanges for one SKU.
-func (r *Router) PlanChange(ctx context.Context, item PlanItem, now api.Time) (*plan.Plan, error) {
-	plans, err := r.PlanChanges(ctx, []PlanItem{item}, now)
-	if err != nil {
-		return nil, err
-	}
-	return &plans[0], nil
+	return nil
 }
 
 // checkSingleChange returns the error with which the objections reject a request for one SKU, or nil if there are none. Other
 // rejections are left to the ledger, which stores them under the request's key.
 func (r *Router) checkSingleChange(ctx context.Context, item PlanItem) error {
-	p, err := r.PlanChange(ctx, item, api.TimeOf(r.logTime()))
+	p, err := r.PlanObjections(ctx, item, api.TimeOf(r.logTime()))
 	if err != nil {
 		return err
 	}

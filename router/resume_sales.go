@@ -1,68 +1,118 @@
 package router
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"stockade/allocator"
 	"stockade/router/api"
 	"stockade/router/plan"
+	"stockade/shard/shardrpc"
 )
 
 // This file has the part of resuming all sales that concerns single SKUs. A draw continues while sales are stopped, so the
 // buyers whose turns have passed would all be admitted together.
 
-// maxParallelPauses is the number of SKUs that PauseInterruptedDraws pauses at the same time.
+// maxParallelPauses is the number of SKUs of one anchor shard that PauseInterruptedDraws pauses at the same time.
 const maxParallelPauses = 256
 
-// PlanEndOfStop calls visit with the plan of each SKU that has a draw, if all sales are stopped. It changes nothing.
-func (r *Router) PlanEndOfStop(ctx context.Context, visit func(*Stock, *plan.Plan), read StockReader) error {
+// PlanEndOfStop adds the plan of each SKU that has a draw to a summary, if all sales are stopped. It changes nothing.
+func (r *Router) PlanEndOfStop(ctx context.Context, summary *plan.Summary) error {
 	if r.SalesStoppedSince() == 0 {
 		return nil
 	}
-	return r.ForEachSKUPage(ctx, SKUSelection{}, func(rows []allocator.SKUSummary) error {
-		var withDraw []allocator.SKU
-		for i := range rows {
-			if rows[i].Policy.DrawLength != 0 {
-				withDraw = append(withDraw, rows[i].SKU)
-			}
+	for shard := range allocator.ShardID(r.anchorShardCount) {
+		skus, err := r.listSKUsWithDraw(ctx, shard)
+		if err == nil {
+			err = r.ForEachStock(ctx, skus, func(stock *Stock) { summary.Add(r.planEndOfStop(stock)) })
 		}
-		return read(ctx, withDraw, func(stock *Stock) {
-			change := &plan.Change{SKU: string(stock.Anchor.SKU), EndsStop: true}
-			visit(stock, new(plan.For(r.StateOf(stock), change, plan.Facts{Now: api.TimeOf(r.logTime())})))
-		})
-	})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// StockReader is ForEachStock or ForEachAnchor.
-type StockReader func(ctx context.Context, skus []allocator.SKU, visit func(*Stock)) error
+func (r *Router) planEndOfStop(stock *Stock) *plan.Plan {
+	change := &plan.Change{SKU: string(stock.Anchor.SKU), EndsStop: true}
+	return new(plan.For(r.StateOf(stock), change, plan.Facts{Now: api.TimeOf(r.logTime())}))
+}
+
+// listSKUsWithDraw returns the SKUs of one anchor shard that have a draw.
+func (r *Router) listSKUsWithDraw(ctx context.Context, shard allocator.ShardID) (skus []allocator.SKU, err error) {
+	request := shardrpc.ListSKUsRequest{Shard: shard, Limit: shardrpc.MaxSKUsPerListOrLookup}
+	for {
+		pageCtx, cancel := r.withDeadlineTimer(ctx)
+		page, err := r.dispatcher.ListSKUs(pageCtx, request)
+		cancel()
+		for i := range page.SKUs {
+			request.After = page.SKUs[i].SKU
+			if page.SKUs[i].Policy.DrawLength != 0 {
+				skus = append(skus, request.After)
+			}
+		}
+		if err != nil || len(page.SKUs) < request.Limit {
+			return skus, asUnavailable(err)
+		}
+	}
+}
 
 // PauseInterruptedDraws pauses the SKUs for which the end of a stop of all sales would meet an objection, and returns them,
-// sorted. The result includes the SKUs that an earlier attempt has paused during the same stop. After an error, it has the SKUs
-// that were paused so far.
+// sorted. The result includes the SKUs that an earlier attempt has paused during the same stop.
+//
+// An outage is the usual reason for a stop, so each anchor shard is handled on its own. After an error, the result has the SKUs
+// of the other shards.
 func (r *Router) PauseInterruptedDraws(ctx context.Context) (paused []string, err error) {
-	job := "stop " + r.SalesStoppedSince().String()
-	var interrupted []*allocator.BucketReport
-	readErr := r.PlanEndOfStop(ctx, func(stock *Stock, p *plan.Plan) {
-		switch {
+	stoppedSince := r.SalesStoppedSince()
+	if stoppedSince == 0 {
+		return nil, nil
+	}
+	pausedByShard := make([][]string, r.anchorShardCount)
+	errs := make([]error, r.anchorShardCount)
+	_ = InParallel(r.anchorShardCount, r.anchorShardCount, func(i int) error {
+		pausedByShard[i], errs[i] = r.pauseDrawsOfShard(ctx, allocator.ShardID(i), "stop "+stoppedSince.String())
+		return nil
+	})
+	paused = slices.Concat(pausedByShard...)
+	slices.Sort(paused)
+	return paused, errors.Join(errs...)
+}
+
+// pauseDrawsOfShard is PauseInterruptedDraws for one anchor shard. job marks the pauses of this stop.
+func (r *Router) pauseDrawsOfShard(ctx context.Context, shard allocator.ShardID, job string) (paused []string, err error) {
+	skus, err := r.listSKUsWithDraw(ctx, shard)
+	if err != nil {
+		return nil, err
+	}
+	var commands []*allocator.SetPaused
+	readErr := r.ForEachAnchor(ctx, skus, func(stock *Stock) {
+		switch p := r.planEndOfStop(stock); {
 		case p.HasObjection(api.ObjectionInterruptedDraw):
-			interrupted = append(interrupted, stock.Anchor)
+			commands = append(commands, &allocator.SetPaused{
+				SKU: stock.Anchor.SKU, Paused: true, IfMatch: p.Before.Version, Job: r.jobFingerprint(job),
+			})
 		case p.Before.Paused && r.PauseLastSetByJob(stock.Anchor, job):
 			paused = append(paused, p.Change.SKU)
 		}
-	}, r.ForEachAnchor)
-	errs := make([]error, len(interrupted))
-	_ = InParallel(maxParallelPauses, len(interrupted), func(i int) error {
-		cmd := &allocator.SetPaused{SKU: interrupted[i].SKU, Paused: true, Job: r.jobFingerprint(job)}
-		_, errs[i] = r.proposeAndAwaitPolicy(ctx, cmd.SKU, cmd)
+	})
+	results := make([]SKUChangeResult, len(commands))
+	errs := make([]error, len(commands))
+	_ = InParallel(maxParallelPauses, len(commands), func(i int) error {
+		results[i], errs[i] = r.proposeAtAnchor(ctx, string(commands[i].SKU), commands[i])
 		return nil
 	})
-	for i, anchor := range interrupted {
+	// All pauses are stored first, because each wait lasts until the deadline if another shard is unreachable.
+	_ = InParallel(maxParallelPauses, len(commands), func(i int) error {
 		if errs[i] == nil {
-			paused = append(paused, string(anchor.SKU))
+			r.awaitPolicyVersion(ctx, commands[i].SKU, results[i].internalPolicyVersion)
+		}
+		return nil
+	})
+	for i := range results {
+		if errs[i] == nil {
+			paused = append(paused, results[i].SKU)
 		}
 	}
-	slices.Sort(paused)
-	return paused, cmp.Or(readErr, cmp.Or(errs...))
+	return paused, errors.Join(readErr, errors.Join(errs...))
 }

@@ -68,7 +68,7 @@ func (j *job) newDeleter(ctx context.Context, round []*skuTask) deleter {
 	bundles, err := j.readBundlesIfDeleting(ctx, round)
 	return deleter{
 		router:            j.router,
-		allowed:           j.header.allowed(),
+		allowed:           j.allowed,
 		slots:             make(chan struct{}, maxConcurrentDeletes),
 		bundleByComponent: bundles.bundleByComponent(),
 		bundlesErr:        err,

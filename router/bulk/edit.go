@@ -49,8 +49,8 @@ func (a editAction) plan(ctx context.Context, t *skuTask) error {
 		return nil
 	}
 	// The job's start is the time of every attempt, so that a retry after the start of a sale meets no objection.
-	change.Allowed = a.job.header.allowed()
-	p, err := a.job.router.PlanChange(ctx, router.PlanItem{Before: before, Change: change}, a.job.startedAt)
+	change.Allowed = a.job.allowed
+	p, err := a.job.router.PlanObjections(ctx, router.PlanItem{Before: before, Change: change}, a.job.startedAt)
 	if err != nil {
 		return err
 	}

@@ -32,6 +32,8 @@ type job struct {
 	startedAt           api.Time            // The time at which the header was stored.
 	undoStartedAt       api.Time            // The time of the first undo, or zero.
 
+	allowed plan.Allowed // The objections that the first attempt or this one overrides.
+
 	// writeErr is the error with which an entry could not be stored. The attempt changes no further SKUs after that.
 	writeErr error
 

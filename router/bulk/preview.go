@@ -2,6 +2,7 @@ package bulk
 
 import (
 	"context"
+	"maps"
 	"slices"
 
 	"stockade/allocator"
@@ -22,18 +23,23 @@ type Preview struct {
 	UnknownExclusions func(context.Context) ([]string, error)
 
 	rules     policy.Patch
-	isCheck   bool // A selection of one name that does not exist is planned as the PUT that creates the SKU.
-	summary   plan.Summary
-	readErr   error // The error of a read that no objection needed. The notes are then incomplete.
 	now       api.Time
-	shipments *api.ShipmentReport
-	short     shortfalls
+	selection []string // It is sorted.
+	isCheck   bool     // A selection of one name that does not exist is planned as the PUT that creates the SKU.
+
+	summary      plan.Summary
+	shipments    *api.ShipmentReport
+	short        shortfalls
+	opensEarlier bool              // The rules admit the buyers of some SKU earlier than before.
+	keptBundles  map[string]string // For each component, a bundle that is not selected. It is nil until a deletion needs it.
+	readErr      error             // The error of a read that no objection needed. The notes are then incomplete.
 }
 
 // These are the policy fields that the planner's objections and notes depend on.
 var (
-	scheduleFields = []string{"sale_starts_at", "draw_seconds", "sale_ends_at", "require_token"}
-	groupFields    = []string{"limit_group", "max_per_buyer"}
+	scheduleFields = []string{"sale_starts_at", "draw_seconds", "sale_ends_at"}
+	openingFields  = append([]string{"require_token"}, scheduleFields...)
+	plannedFields  = append([]string{"limit_group", "max_per_buyer"}, openingFields...)
 )
 
 // Plan plans the change of the selected SKUs. It returns an error if the rules are invalid, or if an objection depends on a read that
@@ -45,11 +51,18 @@ func (p *Preview) Plan(ctx context.Context, skus []string) (err error) {
 	p.now = api.TimeOf(p.Router.LogTime())
 	p.summary.IsPreview = p.IsDryRun
 	p.short = make(shortfalls)
-	if err := p.checkExclusions(ctx); err != nil || !p.needsStates() {
-		return err
+	if p.needsStates() {
+		if err := p.planSKUs(ctx, skus); err != nil {
+			return err
+		}
 	}
+	return p.checkExclusions(ctx)
+}
+
+func (p *Preview) planSKUs(ctx context.Context, skus []string) error {
+	p.selection = skus
 	for round := range slices.Chunk(skus, skusPerRound) {
-		if err := p.planRound(ctx, round, p.isCheck && len(skus) == 1); err != nil {
+		if err := p.planRound(ctx, round); err != nil {
 			p.readErr = err
 			return p.errorIfNeeded(err)
 		}
@@ -72,7 +85,7 @@ func (p *Preview) Check(ctx context.Context, skus []string) (api.OpeningCheck, e
 	switch {
 	case err != nil || p.readErr == nil:
 		return check, err
-	case p.Action.Rules == "" || p.rules.Sets(scheduleFields...):
+	case p.Action.Rules == "" || p.rules.Sets(openingFields...):
 		return check, p.readErr
 	}
 	check.Divergence = plan.GroupsNotCompared
@@ -80,16 +93,21 @@ func (p *Preview) Check(ctx context.Context, skus []string) (api.OpeningCheck, e
 }
 
 // isEmergency reports whether the action is a pause, a loss or a shipment, or only ends or postpones sales. Such an action must
-// work while a shard is unreachable.
+// work while a shard is unreachable. A start in the future counts as a postponement until a SKU shows otherwise.
 func (p *Preview) isEmergency() bool {
 	a := &p.Action
-	postpones := p.rules.Values.SaleStartsAt > p.now && !p.rules.Sets("draw_seconds", "require_token", "limit_group")
+	removesDraw := p.rules.Sets("draw_seconds") && p.rules.Values.DrawSeconds == 0
+	postpones := p.rules.Values.SaleStartsAt > p.now && p.setsOnlySchedule() && !removesDraw && !p.opensEarlier
 	return a.pauses() || a.Delta < 0 || a.SoldBefore != 0 || p.endsSales() || postpones
 }
 
 func (p *Preview) endsSales() bool {
 	end := p.rules.Values.SaleEndsAt
-	return end != 0 && end <= p.now && !p.rules.Sets("limit_group")
+	return end != 0 && end <= p.now && p.setsOnlySchedule()
+}
+
+func (p *Preview) setsOnlySchedule() bool {
+	return !slices.ContainsFunc(p.rules.Names, func(name string) bool { return !slices.Contains(scheduleFields, name) })
 }
 
 // needsStates reports whether the planner can find anything that the caller needs.
@@ -97,17 +115,25 @@ func (p *Preview) needsStates() bool {
 	if p.Action.Rules == "" {
 		return !p.Action.pauses()
 	}
-	return (p.rules.Sets(scheduleFields...) || p.rules.Sets(groupFields...)) && (p.IsDryRun || !p.endsSales())
+	return p.rules.Sets(plannedFields...) && (p.IsDryRun || !p.endsSales())
 }
 
 // errorIfNeeded returns the error of a read, unless the action can continue without it. The rounds of the change check each SKU
 // again, so an emergency action then reaches the SKUs of the other shards.
 func (p *Preview) errorIfNeeded(err error) error {
-	mayMeetObjection := p.Action.Delete || p.Action.resumes() || p.rules.Sets("sale_starts_at", "draw_seconds", "limit_group")
-	if !mayMeetObjection || p.isEmergency() {
-		return nil
+	rules := &p.rules.Values
+	for code, isPossible := range map[string]bool{
+		api.ObjectionSoldUnits:         p.Action.Delete,
+		api.ObjectionInterruptedDraw:   p.Action.resumes(),
+		api.ObjectionStartInPast:       plan.IsStartInPast(rules.SaleStartsAt, p.now),
+		api.ObjectionOldWaitlist:       rules.SaleStartsAt > p.now || rules.DrawSeconds != 0,
+		api.ObjectionSimilarLimitGroup: rules.LimitGroup != "",
+	} {
+		if isPossible && !p.Allowed.Has(code) && !p.isEmergency() {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 func (p *Preview) checkExclusions(ctx context.Context) error {
@@ -122,7 +148,7 @@ func (p *Preview) checkExclusions(ctx context.Context) error {
 }
 
 // planRound adds some SKUs to the summary.
-func (p *Preview) planRound(ctx context.Context, skus []string, mayCreate bool) error {
+func (p *Preview) planRound(ctx context.Context, skus []string) error {
 	stocks, err := p.readStocks(ctx, skus)
 	if err != nil {
 		return err
@@ -134,7 +160,7 @@ func (p *Preview) planRound(ctx context.Context, skus []string, mayCreate bool) 
 			items = append(items, router.PlanItem{Before: before, Change: change})
 		}
 	}
-	if mayCreate && len(stocks) == 0 && p.Action.Rules != "" {
+	if p.isCheck && len(p.selection) == 1 && len(stocks) == 0 && p.Action.Rules != "" {
 		if change, isValid := p.changeOf(skus[0], api.PatchSKURequest{}); isValid {
 			items = append(items, router.PlanItem{Change: change})
 		}
@@ -143,32 +169,70 @@ func (p *Preview) planRound(ctx context.Context, skus []string, mayCreate bool) 
 		return err
 	}
 	plans, err := p.Router.PlanChanges(ctx, items, p.now)
+	if err == nil {
+		err = p.exemptComponents(ctx, plans)
+	}
+	if err != nil {
+		return err
+	}
 	for i := range plans {
 		p.add(&plans[i])
 	}
-	return err
+	return nil
+}
+
+// exemptComponents removes the objection to deleting a SKU that an unselected bundle contains, because that SKU stays.
+func (p *Preview) exemptComponents(ctx context.Context, plans []plan.Plan) error {
+	for i := range plans {
+		planned := &plans[i]
+		if !planned.HasObjection(api.ObjectionSoldUnits) {
+			continue
+		}
+		if p.keptBundles == nil {
+			bundles, err := p.Router.ComponentsByBundle(ctx)
+			if err != nil {
+				return err
+			}
+			maps.DeleteFunc(bundles, func(bundle string, _ []api.Component) bool {
+				_, isSelected := slices.BinarySearch(p.selection, bundle)
+				return isSelected
+			})
+			p.keptBundles = bundleIndex(bundles).bundleByComponent()
+		}
+		if p.keptBundles[planned.Change.SKU] != "" {
+			planned.Objections = nil
+			planned.DiscardedUnits = 0
+		}
+	}
+	return nil
 }
 
 // readStocks reads the SKUs that exist. Most objections need only the anchor shards, so it continues with those if another shard
-// is unreachable. An emergency action waits only briefly for the others.
+// is unreachable.
 func (p *Preview) readStocks(ctx context.Context, skus []string) ([]*router.Stock, error) {
 	var stocks []*router.Stock
 	add := func(stock *router.Stock) { stocks = append(stocks, stock) }
 	if p.readErr == nil {
-		readCtx := ctx
-		if p.isEmergency() && !p.IsDryRun {
-			var cancel context.CancelFunc
-			readCtx, cancel = context.WithTimeout(ctx, p.Router.DefaultTimeout()/4)
-			defer cancel()
-		}
-		p.readErr = p.Router.ForEachStock(readCtx, router.AsSKUs(skus), add)
+		p.readErr = p.read(ctx, p.Router.ForEachStock, skus, add)
 		if p.readErr == nil {
 			return stocks, nil
 		}
 	}
 	stocks = nil
-	err := p.Router.ForEachAnchor(ctx, router.AsSKUs(skus), add)
+	err := p.read(ctx, p.Router.ForEachAnchor, skus, add)
 	return stocks, err
+}
+
+// read calls a reader of the router. An emergency action waits only briefly for it.
+func (p *Preview) read(
+	ctx context.Context, forEach func(context.Context, []allocator.SKU, func(*router.Stock)) error, skus []string, visit func(*router.Stock),
+) error {
+	if p.isEmergency() && !p.IsDryRun {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, p.Router.DefaultTimeout()/4)
+		defer cancel()
+	}
+	return forEach(ctx, router.AsSKUs(skus), visit)
 }
 
 // changeOf returns the planner's form of the action for a SKU with the given policy. isValid is false if the rules do not fit
@@ -219,6 +283,9 @@ func (p *Preview) showsShipment(change *plan.Change, before *plan.State) bool {
 
 func (p *Preview) add(planned *plan.Plan) {
 	p.summary.Add(planned)
+	if planned.Change.Policy != nil && planned.Before != nil && !planned.ClosesOrPostponesSale() {
+		p.opensEarlier = true
+	}
 	if p.showsShipment(planned.Change, planned.Before) {
 		p.shipments = plan.WithShipment(p.shipments, planned.StockAfterShipment())
 	}

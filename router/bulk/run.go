@@ -126,6 +126,7 @@ func (j *job) Apply(ctx context.Context, req *api.BulkRequest, allowed plan.Allo
 	if err := j.checkRequestMayContinue(req); err != nil { // A concurrent request may have started the job first.
 		return err
 	}
+	j.allowed = slices.Concat(j.header.allowed(), allowed)
 	tasks := j.newTasks(func(*step) bool { return true })
 	bundles, err := j.readAndClaimBundles(ctx, tasks)
 	if err != nil {
@@ -217,13 +218,13 @@ func (t *skuTask) reject(cause error) {
 	t.step = step{SKUIndex: t.index, State: stepRejected, Code: why.code, Detail: why.detail}
 }
 
-// isRejection reports whether an error says that the change is not possible for a SKU.
+// isRejection reports whether an error says that the change is not possible for a SKU. An objection is not final, because a retry
+// can allow it.
 func isRejection(err error) bool {
 	_, rejectedByShard := errors.AsType[*router.Rejection](err)
 	_, invalid := errors.AsType[*router.Invalid](err)
 	_, isComponent := errors.AsType[*router.ComponentInUse](err)
-	_, objected := errors.AsType[*router.Objected](err)
-	return rejectedByShard || invalid || isComponent || objected
+	return rejectedByShard || invalid || isComponent
 }
 
 // reportApplied adds the stored outcome of a SKU to the result.

@@ -164,7 +164,7 @@ func addUnitsOnSale(total *api.GoesOnSale, sku api.UnitsOnSale) {
 // run. Only the undo of a pause can meet an objection, so a failed read prevents no other undo.
 func CheckUndo(ctx context.Context, change Change, action *Action, allowed plan.Allowed, progress *Progress) error {
 	rules, _ := ParseRules(action.Rules) // The change has validated them.
-	if !action.pauses() && !action.Import && !rules.Sets(scheduleFields...) && !rules.Sets(groupFields...) {
+	if !action.pauses() && !action.Import && !rules.Sets(plannedFields...) {
 		return nil
 	}
 	preview := &Progress{OnChange: func(string, api.MergePatch, api.MergePatch) {}, OnUnknownOutcome: func(string) {}, OnRound: func() {}}

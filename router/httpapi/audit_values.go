@@ -109,8 +109,8 @@ func (c *call) noteDeletion(deleted *allocator.BucketReport) {
 	}
 }
 
-// notePut records what a PUT has changed. previous is the SKU as it was read before the request, or nil. Readers take new
-// values without old ones for a creation, so a replacement has at least the old version.
+// notePut records what a PUT has changed. Readers take new values without old ones for a creation, so a replacement has at
+// least the old version.
 func (c *call) notePut(result *router.SKUChangeResult, err error) {
 	switch {
 	case err != nil || result.Replayed: // The result does not show which version the request has stored.

@@ -404,8 +404,10 @@ func TestUndoRestoresAPastStartAndAnotherSpelling(t *testing.T) {
 func TestResumingAllSalesPausesInterruptedDraws(t *testing.T) {
 	for allow, want := range map[string][]string{"": {"shoe-42"}, api.ObjectionInterruptedDraw: nil} {
 		h := newDrawHarness(t)
+		h.do("POST", "/v1/cluster/resume-sales", "", jobKey).wantStatus(http.StatusOK)
 		h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
 		h.advanceTo(drawEnd + 1)
+		h.do("POST", "/v1/cluster/resume-sales", "", jobKey).wantStatus(http.StatusConflict)
 		h.do("PATCH", "/v1/skus/shoe-41", `{"sale_starts_at":"2999-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
 		h.do("POST", "/v1/cluster/resume-sales", "", `If-Match: "99"`).wantStatus(http.StatusPreconditionFailed)
 		if paused := h.listSKUNames("filter=paused"); paused != "" {
@@ -472,4 +474,96 @@ func TestPutDoesNotDropRules(t *testing.T) {
 			h.wantWarning(c.body, response.wantProblem(http.StatusConflict, "rules-dropped").Detail, c.want)
 		}
 	}
+}
+
+func TestOnlyAPostponementIgnoresAnUnknownExclusion(t *testing.T) {
+	h := newHarness(t)
+	h.postBulk("", `{"all":true,"rules":{"sale_starts_at":"2900-01-01T00:00:00Z"}}`)
+	for rules, want := range map[string]int{
+		`"sale_starts_at":"2800-01-01T00:00:00Z"`:                       http.StatusConflict,
+		`"sale_starts_at":"2999-01-01T00:00:00Z","backorder_limit":500`: http.StatusConflict,
+		`"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60`:     http.StatusOK,
+	} {
+		h.do("POST", "/v1/bulk", `{"all":true,"without":["MUG"],"rules":{`+rules+`}}`).wantStatus(want)
+	}
+}
+
+// TestOutageFailsOnlyChangesThatMayMeetAnObjection has the anchor shard of some of the selected SKUs down.
+func TestOutageFailsOnlyChangesThatMayMeetAnObjection(t *testing.T) {
+	for request, want := range map[string]int{
+		` "paused":false`:                                                      http.StatusServiceUnavailable,
+		`interrupted-draw "paused":false`:                                      http.StatusOK,
+		` "rules":{"limit_group":null}`:                                        http.StatusOK,
+		` "rules":{"sale_starts_at":null}`:                                     http.StatusOK,
+		` "rules":{"draw_seconds":30}`:                                         http.StatusServiceUnavailable,
+		` "rules":{"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60}`: http.StatusOK,
+	} {
+		simtime.Test(t, func(t *testing.T) {
+			h := newDrawHarness(t)
+			h.shards.SetDown(h.shards.Leader(allocator.AnchorShard("shoe-41", shardCount)), true)
+			allow, action, _ := strings.Cut(request, " ")
+			h.do("POST", "/v1/bulk?allow="+allow, `{"skus":["mug","shoe-41"],`+action+`}`).wantStatus(want)
+		})
+	}
+}
+
+func TestRetryOfABulkChangeCanAllowTheObjectionOfARound(t *testing.T) {
+	h := newHarness(t)
+	const change = `{"skus":["mug"],"rules":{"sale_starts_at":"2020-01-01T00:00:00Z"}}`
+	resume := h.startStalledBulkChange(change, allocator.KindPutSKU, 1)
+	h.do("PATCH", "/v1/skus/mug", `{"sale_starts_at":"2999-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
+	resume()
+	h.wantCounts("the retry", bulkCounts(h.postBulk("", change, jobKey)), 0, 0, 1)
+	h.wantCounts("the override", bulkCounts(h.postBulk("?allow=start-in-past", change, jobKey)), 1, 0, 0)
+}
+
+func TestComponentThatStaysRaisesNoObjection(t *testing.T) {
+	h := newHarness(t)
+	h.do("PUT", "/v1/skus/kit", `{"components":[{"sku":"mug","quantity":1}]}`).wantStatus(http.StatusCreated)
+	h.sellUnits("mug", 1, "ann")
+	h.postBulk("", `{"all":true,"paused":true}`)
+	h.do("DELETE", "/v1/skus/mug", "").wantProblem(http.StatusConflict, "sku-is-component")
+	h.wantCounts("the deletion", bulkCounts(h.postBulk("", `{"skus":["demo","mug"],"delete":true}`)), 1, 0, 1)
+	h.do("POST", "/v1/bulk", `{"skus":["kit","mug"],"delete":true}`).wantProblem(http.StatusConflict, api.ObjectionSoldUnits)
+}
+
+func TestImportDuringAnOutageRejectsOnlyTheRowsWithAGroup(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		plain, grouped := skuAnchoredAt(0, "plain"), skuAnchoredAt(0, "grouped")
+		h.shards.SetDown(h.shards.Leader(1), true)
+		s := h.importFile("", "sku,on_hand,max_per_buyer,limit_group\n"+plain+",1,,\n"+grouped+",1,1,tees\n")
+		if s.Created != 1 || s.Refused != 1 {
+			t.Errorf("the import returned %+v, want one new SKU and one rejected row", s)
+		}
+	})
+}
+
+// skuAnchoredAt returns a name with the given prefix whose anchor is the given shard.
+func skuAnchoredAt(shard allocator.ShardID, prefix string) string {
+	for i := 0; ; i++ {
+		if name := fmt.Sprint(prefix, i); allocator.AnchorShard(allocator.SKU(name), shardCount) == shard {
+			return name
+		}
+	}
+}
+
+// TestResumingAllSalesNamesDrawsDespiteAnOutage has an earlier attempt that has paused one SKU, but has not resumed sales.
+func TestResumingAllSalesNamesDrawsDespiteAnOutage(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		sku := skuAnchoredAt(0, "shoe")
+		h.do("PUT", "/v1/skus/"+sku, `{"on_hand":5,`+drawFields+`}`).wantStatus(http.StatusCreated)
+		h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
+		h.advanceTo(drawEnd + 1)
+		h.shards.SetDown(h.shards.Leader(1), true)
+		if paused, err := h.router.PauseInterruptedDraws(t.Context()); err == nil || !slices.Equal(paused, []string{sku}) {
+			t.Errorf("the first attempt returned %v and %v, want %s and an error for the other shard", paused, err, sku)
+		}
+		var sales api.Sales
+		h.do("POST", "/v1/cluster/resume-sales", "").wantStatus(http.StatusOK).decode(&sales)
+		if sales.Stopped || !slices.Equal(sales.PausedSKUs, []string{sku}) {
+			t.Errorf("the resume returned %+v, want sales resumed and %s named", sales, sku)
+		}
+	})
 }

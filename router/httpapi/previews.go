@@ -31,12 +31,14 @@ func checkChange(c *call, body *api.BulkRequest) error {
 // checkResumeSales handles GET /v1/cluster/resume-sales/check.
 func checkResumeSales(c *call) error {
 	var summary plan.Summary
-	add := func(_ *router.Stock, p *plan.Plan) {
-		p.Objections = nil // The resume pauses such a SKU instead of failing.
-		summary.Add(p)
+	err := c.Router.PlanEndOfStop(c.ctx, &summary)
+	check := summary.OpeningCheck()
+	check.Objections = nil // The resume pauses such SKUs instead of failing.
+	if len(check.InterruptedDraws) > 0 {
+		check.Warning = "Turns in the draws of " + plan.DescribeUnits(0, check.InterruptedDraws) + " have passed during the stop. " +
+			"Resuming all sales pauses those SKUs. For a new draw instead, first give them a start in the future."
 	}
-	err := c.Router.PlanEndOfStop(c.ctx, add, c.Router.ForEachStock)
-	return c.writeJSONOrFail(summary.OpeningCheck(), err)
+	return c.writeJSONOrFail(check, err)
 }
 
 // newPreview returns the preview of a bulk request.
@@ -75,12 +77,12 @@ func (c *call) describePlannedChange(result *router.SKUChangeResult, stock *rout
 	item.Change.Allowed = api.ObjectionCodes() // No further read is needed for an objection.
 	ctx, cancel := context.WithTimeout(c.ctx, c.readBackTimeout())
 	defer cancel()
-	p, err := c.Router.PlanChange(ctx, item, result.At)
+	plans, err := c.Router.PlanChanges(ctx, []router.PlanItem{item}, result.At)
 	if err != nil {
 		return ""
 	}
 	var summary plan.Summary
-	summary.Add(p)
+	summary.Add(&plans[0])
 	check := summary.OpeningCheck()
 	divergence := plan.SummarizeDivergences(c.Router.FindDivergences(ctx, &summary.Groups))
 	return warnings.Join(check.Warning, check.OldWaitlist, divergence)

@@ -14,10 +14,9 @@ import (
 const drawCheckTimeout = 5 * time.Second
 
 // pauseInterruptedDraws pauses the SKUs that must not resume together with all sales, and returns the fields of the response that
-// name them. It never fails, because sales must be able to resume in any state. ifVersion is that of the request's If-Match.
-func (c *call) pauseInterruptedDraws(ifVersion uint64) (sales api.Sales) {
-	isOutdated := ifVersion != 0 && ifVersion != router.SalesState(c.Router.ClusterConfig()).Version
-	if isOutdated || c.allowed().Has(api.ObjectionInterruptedDraw) {
+// name them. It never fails, because sales must be able to resume in any state.
+func (c *call) pauseInterruptedDraws(request router.SetSalesRequest) (sales api.Sales) {
+	if c.Router.IsSalesRequestOutdated(request) || c.allowed().Has(api.ObjectionInterruptedDraw) {
 		return sales
 	}
 	timeout := drawCheckTimeout

@@ -7,6 +7,7 @@ import (
 
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/httpapi/problems"
 	"stockade/router/plan"
 	"stockade/router/stockfile"
 	"stockade/router/warnings"
@@ -71,7 +72,8 @@ func (im *Import) planSteps(ctx context.Context) error {
 			}
 		}
 	}
-	return im.checkLimitGroups(ctx, &groups)
+	im.checkLimitGroups(ctx, &groups)
+	return nil
 }
 
 // describePlan sets the planned result of a step.
@@ -108,16 +110,18 @@ func (im *Import) describePlan(row *stockfile.Row, s *step, p *plan.Plan) {
 
 // checkLimitGroups rejects the rows that would start a second spelling of a limit group. It marks the first row of each other
 // group whose SKUs would differ in their limit, start or draw.
-func (im *Import) checkLimitGroups(ctx context.Context, groups *plan.Groups) error {
+func (im *Import) checkLimitGroups(ctx context.Context, groups *plan.Groups) {
 	var objections []api.Objection
 	err := router.Retry(ctx, func() (err error) {
 		objections, err = im.Router.CheckGroupSpellings(ctx, groups)
 		return err
 	})
-	if err != nil {
-		return err
-	}
 	errBySKU := make(map[string]error)
+	if err != nil { // The error must not be transient, because Apply would retry such a row without the check.
+		for sku := range groups.Joiners() {
+			errBySKU[sku] = errGroupNotChecked
+		}
+	}
 	for _, objection := range objections {
 		errBySKU[objection.SKUs[0]] = &router.Objected{Objections: []api.Objection{objection}}
 	}
@@ -131,7 +135,11 @@ func (im *Import) checkLimitGroups(ctx context.Context, groups *plan.Groups) err
 			s.Divergence = divergenceBySKU[row.SKU]
 		}
 	}
-	return nil
+}
+
+var errGroupNotChecked = &problems.Error{
+	Code:   problems.ShardUnavailable,
+	Detail: "the row's limit group could not be compared with the other groups, because part of the cluster did not respond. Import the file again",
 }
 
 // summarizeNotes adds one warning for all rows that have the same kind of note. It uses only the rows' results, because the

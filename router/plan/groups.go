@@ -51,8 +51,7 @@ var comparisons = []struct {
 type Groups struct {
 	changedSKUs map[string]bool
 	byGroup     map[string][]termsChange // By the group after the change.
-	leavers     map[string]int           // The number of SKUs that leave each group.
-	joiners     []termsChange            // The SKUs that enter a group and may meet an objection, in order.
+	moves       []termsChange            // The SKUs that change their group and may meet an objection, in order.
 }
 
 type termsChange struct {
@@ -68,52 +67,73 @@ func (g *Groups) Add(p *Plan) {
 		return
 	}
 	if g.changedSKUs == nil {
-		*g = Groups{changedSKUs: make(map[string]bool), byGroup: make(map[string][]termsChange), leavers: make(map[string]int)}
+		*g = Groups{changedSKUs: make(map[string]bool), byGroup: make(map[string][]termsChange)}
 	}
 	g.changedSKUs[change.sku] = true
 	if to != "" {
 		g.byGroup[to] = append(g.byGroup[to], change)
 	}
-	if from != to && from != "" {
-		g.leavers[from]++
-	}
-	if from != to && to != "" && p.Change.mayMeet(api.ObjectionSimilarLimitGroup) {
-		g.joiners = append(g.joiners, change)
+	if from != to && p.Change.mayMeet(api.ObjectionSimilarLimitGroup) {
+		g.moves = append(g.moves, change)
 	}
 }
 
-// Joined returns the groups whose spellings SecondSpellings needs.
-func (g *Groups) Joined() []string {
-	names := make([]string, len(g.joiners))
-	for i, joiner := range g.joiners {
-		names[i] = joiner.after.group
+// Joiners returns the group that each SKU joins. SecondSpellings needs the spellings of those groups.
+func (g *Groups) Joiners() map[string]string {
+	groupBySKU := make(map[string]string)
+	for _, move := range g.moves {
+		if move.after.group != "" {
+			groupBySKU[move.sku] = move.after.group
+		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return groupBySKU
 }
 
 // SecondSpellings returns an objection for each SKU that would start a group beside another spelling of its name. sizes has the
 // number of SKUs in every existing spelling of the joined groups. Moving all SKUs of a group to a new spelling is a rename.
+//
+// A rejected row of an import stays in its group, and so prevents a rename. The other SKUs are therefore checked again
+// after each objection.
 func (g *Groups) SecondSpellings(sizes map[string]int) (objections []api.Objection) {
+	otherSpellings := make(map[string]string) // By the SKU that meets an objection.
+	for known := -1; known < len(otherSpellings); {
+		known = len(otherSpellings)
+		g.findOtherSpellings(sizes, otherSpellings)
+	}
+	for _, move := range g.moves {
+		if other := otherSpellings[move.sku]; other != "" {
+			objections = append(objections, newObjection(api.ObjectionSimilarLimitGroup, move.sku, fmt.Sprintf(
+				"The new limit group %q of SKU %s differs from the group %q only in case, so a buyer could use the limit of "+
+					"each. To share one limit, spell the name in the same way.", move.after.group, move.sku, other)))
+		}
+	}
+	return objections
+}
+
+// findOtherSpellings adds to found the SKUs that start a second spelling if the SKUs in found do not move.
+func (g *Groups) findOtherSpellings(sizes map[string]int, found map[string]string) {
+	moves := slices.DeleteFunc(slices.Clone(g.moves), func(move termsChange) bool { return found[move.sku] != "" })
+	growth := make(map[string]int)
+	for _, move := range moves {
+		growth[move.before.group]--
+		growth[move.after.group]++
+	}
 	spellings := make(map[string]string) // By the folded name.
 	for _, group := range slices.Sorted(maps.Keys(sizes)) {
-		if sizes[group] > g.leavers[group] {
+		if sizes[group]+growth[group] > 0 {
 			spellings[allocator.FoldLimitGroup(group)] = group
 		}
 	}
-	for _, joiner := range g.joiners {
-		group := joiner.after.group
+	for _, move := range moves {
+		group := move.after.group
 		folded := allocator.FoldLimitGroup(group)
 		switch other := spellings[folded]; {
 		case other == "":
 			spellings[folded] = group
 		case other != group && sizes[group] == 0:
-			objections = append(objections, newObjection(api.ObjectionSimilarLimitGroup, joiner.sku, fmt.Sprintf(
-				"The new limit group %q of SKU %s differs from the group %q only in case, so a buyer could use the limit of "+
-					"each. To share one limit, spell the name in the same way.", group, joiner.sku, other)))
+			found[move.sku] = other
 		}
 	}
-	return objections
 }
 
 // Changed returns the groups that have a changed SKU after the request, sorted.

@@ -65,6 +65,8 @@ func TestSecondSpellings(t *testing.T) {
 		"two spellings in one request":    {nil, []move{{"a", "", "Tee"}, {"b", "", "tee"}, {"c", "", "Tee"}}, []string{"b"}},
 		"one of two existing spellings":   {map[string]int{"TEE": 1, "tee": 1}, []move{{"a", "", "TEE"}, {"b", "", "tee"}}, nil},
 		"a rename of the whole group":     {map[string]int{"TEE": 2}, []move{{"a", "TEE", "tee"}, {"b", "TEE", "tee"}}, nil},
+		"a rename beside a new member":    {map[string]int{"TEE": 1}, []move{{"a", "TEE", "tee"}, {"b", "", "TEE"}}, []string{"a"}},
+		"a rename to two spellings":       {map[string]int{"Tee": 2}, []move{{"a", "Tee", "tee"}, {"b", "Tee", "TEE"}}, []string{"a", "b"}},
 		"a rename of a part of the group": {map[string]int{"TEE": 2}, []move{{"a", "TEE", "tee"}}, []string{"a"}},
 	} {
 		var groups Groups

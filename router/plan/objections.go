@@ -38,15 +38,14 @@ func (p *Plan) HasObjection(code string) bool {
 }
 
 // objectToPastStart objects if a start in the past replaces one that keeps buyers waiting, or is given to a closed sale. A
-// change that ends the sale may need such a start, because the start must precede the end.
+// sale that is ended afterward may need such a start, because the start must precede the end.
 func (p *Plan) objectToPastStart() {
 	start := p.After.Settings.SaleStartsAt
-	if start == p.Before.Settings.SaleStartsAt || !isStartInPast(start, p.now) {
+	if start == p.Before.Settings.SaleStartsAt || !IsStartInPast(start, p.now) {
 		return
 	}
-	hadEnded := p.Before.hasEnded(p.now)
-	endsSale := !hadEnded && p.After.hasEnded(p.now)
-	if !endsSale && (p.now < p.Before.openToAllAt() || p.Before.Paused || hadEnded) {
+	wasClosed := p.now < p.Before.openToAllAt() || p.Before.Paused || p.Before.hasEnded(p.now)
+	if wasClosed && !p.After.hasEnded(p.now) {
 		p.object(api.ObjectionStartInPast, "The new start of SKU %s, %s, is in the past, so it would keep no buyer waiting. "+
 			"Check the date. To open the sale at once, remove the start.", p.Change.SKU, start)
 	}

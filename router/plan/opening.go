@@ -28,7 +28,7 @@ const (
 // checkSale sets the note and the objections about the buyers who wait for the SKU.
 func (p *Plan) checkSale(facts Facts) {
 	if p.Before == nil {
-		if isStartInPast(p.After.Settings.SaleStartsAt, p.now) && !p.After.hasEnded(p.now) {
+		if IsStartInPast(p.After.Settings.SaleStartsAt, p.now) && !p.After.hasEnded(p.now) {
 			p.Opening = StartsInPast
 		}
 		return
@@ -48,7 +48,8 @@ func (p *Plan) checkSale(facts Facts) {
 // checkComponents checks the opening of a paused or ended bundle, whose buyers also need their turns for each component. A
 // paused component is left to its own resume, which admits the buyers.
 func (p *Plan) checkComponents(states map[string]*State) {
-	p.NeedsComponents = states == nil
+	p.WantsComponents = states == nil
+	p.NeedsComponents = states == nil && p.Before.Paused && p.Change.mayMeet(api.ObjectionInterruptedDraw)
 	for _, c := range p.Before.Settings.Components {
 		component := states[c.SKU]
 		if component == nil {
@@ -68,8 +69,8 @@ func (p *Plan) checkComponents(states map[string]*State) {
 	}
 }
 
-// isStartInPast reports whether a new start is too long ago to mean "now". It is then probably a typo, such as the wrong year.
-func isStartInPast(start, now api.Time) bool {
+// IsStartInPast reports whether a new start is too long ago to mean "now". It is then probably a typo, such as the wrong year.
+func IsStartInPast(start, now api.Time) bool {
 	return start != 0 && start.Time().Before(now.Time().Add(-time.Minute))
 }
 
@@ -111,7 +112,7 @@ func openingOfSchedule(before, after *State, now api.Time) Opening {
 		return Reopens
 	case buyersWait && after.hasDraw() && resumes(before, after):
 		return InterruptedDraw
-	case before.Paused && movesStart && isStartInPast(start, now):
+	case before.Paused && movesStart && IsStartInPast(start, now):
 		return StartsInPast
 	}
 	return AdmitsNobody

@@ -62,6 +62,8 @@ type Plan struct {
 	// The objections are incomplete while one of these fields is set. Read the missing state, and plan again.
 	NeedsStock      bool
 	NeedsComponents bool
+	// WantsComponents is like NeedsComponents, but is also set if only the notes are incomplete.
+	WantsComponents bool
 
 	now api.Time
 }
@@ -197,6 +199,15 @@ func (p *Plan) noteWaitlist() {
 	if addsUnits && (p.Change.Count != nil || p.Change.Movement != nil) {
 		p.WaitlistGettingUnits = before.WaitlistEntries
 	}
+}
+
+// ClosesOrPostponesSale reports whether a new policy admits no buyer earlier than before.
+func (p *Plan) ClosesOrPostponesSale() bool {
+	if p.After.hasEnded(p.now) {
+		return true
+	}
+	startsLater := p.After.Settings.SaleStartsAt >= p.Before.Settings.SaleStartsAt
+	return startsLater && !p.Before.hasEnded(p.now) && p.Opening == AdmitsNobody
 }
 
 // UnitsPutOnSale returns the units that buyers can reserve at once after the change, but not before it. goesOnSale is also

@@ -108,7 +108,7 @@ func (s *Summary) AddObjections(objections []api.Objection) {
 func (s *Summary) Objections() []api.Objection {
 	objections := slices.Clone(s.objections)
 	for i := range objections {
-		if o := &objections[i]; o.Count > 1 && o.Code != api.ObjectionUnknownExclusion { // Its detail has all names.
+		if o := &objections[i]; o.Count > 1 && o.Code != api.ObjectionUnknownExclusion { // Its detail already lists the names.
 			o.Detail += fmt.Sprintf(" The same applies to %s (%s).", wording.Count(o.Count-1, "other SKU"), listNames(o.SKUs[1:]))
 		}
 	}
