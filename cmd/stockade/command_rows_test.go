@@ -27,8 +27,7 @@ type commandRow struct {
 	protects   map[string]outputArgs
 
 	promptArgs []string // The arguments that cause a prompt, if args do not.
-	reversible bool
-	needsYes   bool // The command fails without a terminal and without --yes.
+	needsYes   bool     // The command fails without a terminal and without --yes.
 }
 
 // outputArgs prepares a command that writes a file. It returns the arguments that the file's path must follow.
@@ -73,7 +72,7 @@ func commandRows(t *testing.T) map[string]commandRow {
 		"cluster remove":              changing("a"),
 		"cluster replace":             changing("a"),
 		"cluster resume-sales":        changing(""),
-		"cluster set":                 {args: words("returns-for 90d"), changesCluster: true, promptArgs: words("returns-for 1d"), reversible: true},
+		"cluster set":                 {args: words("returns-for 90d"), changesCluster: true, promptArgs: words("returns-for 1d")},
 		"cluster split":               changing(""),
 		"cluster status":              {},
 		"cluster stop-sales":          changing(""),
@@ -126,7 +125,7 @@ func commandRows(t *testing.T) map[string]commandRow {
 		"sku resume":                  changing("mug"),
 		"sku set":                     {args: words("mug --max-per-buyer 2"), changesCluster: true, resetsPolicy: true},
 		"sku ship":                    changing("mug --sold-before now"),
-		"sku undo":                    {args: words("job"), changesCluster: true, reversible: true},
+		"sku undo":                    {args: words("job"), changesCluster: true},
 		"support":                     {setUp: supportArgs, protects: map[string]outputArgs{"--to": fixed("--ops-url", backupNode, "--to")}},
 		"token change":                changing("shop --new-secret"),
 		"token create":                {args: words("new --role sell"), changesCluster: true, reads: words("--from-file")},

@@ -9,7 +9,6 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -52,22 +51,13 @@ func TestCommonFlags(t *testing.T) {
 	}
 }
 
-// destructiveWithoutWarning lists the commands that are destructive, but have no warning.
-var destructiveWithoutWarning = []string{
-	"cluster recover", // It only writes a backup, and fails without confirmation.
-	"cluster replace", "cluster stop-sales", "reservation cancel-shipment", "reservation ship", "sku pause",
-}
-
 // checkConfirmation checks that --dry-run, --json and --yes mean the same in every command that has them. On a
-// terminal, every prompt must name the cluster. Without a terminal, every irreversible command must warn.
+// terminal, every prompt must name the cluster. Without a terminal, a correct run must not warn.
 func (c *walkedCommand) checkConfirmation(t *testing.T) {
 	has := func(flag string) bool { return c.Flags().Lookup(flag) != nil && !c.Flag(flag).Hidden }
-	isExempt := slices.Contains(destructiveWithoutWarning, strings.Join(c.words, " "))
-	if c.Annotations[cli.DestructiveAnnotation] != "" && !has("yes") && !isExempt {
-		t.Error("the command is destructive: wrap it in cli.WithWarning, or exempt it if it can be undone")
-	}
-	if has("ops-url") && has("json") && c.Flag("yes") == nil {
-		t.Error("the command rejects --yes, which other commands that call the API accept")
+	isDestructive := c.Annotations[cli.DestructiveAnnotation] != ""
+	if (isDestructive || has("ops-url") && has("json")) && c.Flag("yes") == nil {
+		t.Error("the command rejects --yes, which other commands that are destructive or call the API accept")
 	}
 	runWith := func(flags ...string) clitest.Result {
 		if has("ops-url") {
@@ -83,10 +73,10 @@ func (c *walkedCommand) checkConfirmation(t *testing.T) {
 			t.Errorf("--dry-run --json printed %q, want a JSON object", got.Stdout)
 		}
 	}
-	if !has("yes") {
+	if !has("yes") && (!isDestructive || c.args == nil && c.setUp == nil) {
 		return
 	}
-	if strings.Contains(c.Flag("yes").Usage, "prompt") {
+	if has("yes") {
 		args := c.args
 		if c.promptArgs != nil {
 			args = c.promptArgs
@@ -106,8 +96,8 @@ func (c *walkedCommand) checkConfirmation(t *testing.T) {
 		got.ExpectCodeAndStderr(t, exitError, "pass --yes")
 		return
 	}
-	if warned := strings.Contains(got.Stderr, "cannot be undone"); got.ExitCode != exitOK || warned == c.reversible {
-		t.Errorf("without --yes, got exit code %d and %q, want success and a warning: %v", got.ExitCode, got.Stderr, !c.reversible)
+	if got.ExitCode != exitOK || strings.Contains(got.Stderr, "--yes") {
+		t.Errorf("without --yes, got exit code %d and %q, want success and no advice to pass it", got.ExitCode, got.Stderr)
 	}
 }
 
@@ -145,64 +135,6 @@ func declinePrompt(t *testing.T, args ...string) string {
 		t.Errorf("%v returned %v, want it to be canceled", args, err)
 	}
 	return output.String()
-}
-
-func TestFailedReadAfterIrreversibleChangeWarns(t *testing.T) {
-	for _, command := range []string{"cluster split", "cluster upgrade", "cluster remove a --wait", "sku buyer mug ann --reset"} {
-		t.Run(command, func(t *testing.T) {
-			var changed atomic.Bool
-			node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				switch {
-				case changed.Load():
-					w.Header().Set("Content-Type", "application/problem+json")
-					w.WriteHeader(http.StatusForbidden)
-					fmt.Fprintln(w, `{"status":403,"code":"forbidden","title":"Forbidden"}`)
-				case r.Method == http.MethodGet:
-					acceptEveryRequest(w, r)
-				default:
-					changed.Store(true)
-					fmt.Fprintln(w, `{"operations":[{}]}`)
-				}
-			}))
-			defer node.Close()
-			args := strings.Fields(command + " --json --ops-url " + node.URL)
-			got := runCLI(t, args...)
-			got.ExpectCodeAndStderr(t, exitError, `"code":"forbidden"`, "cannot be undone")
-			if !json.Valid([]byte(got.Stderr)) {
-				t.Errorf("standard error is %q, want one problem document", got.Stderr)
-			}
-			if rejected := runCLI(t, args...); strings.Contains(rejected.Stderr, "cannot be undone") {
-				t.Errorf("a rejected change printed %q, want no warning", rejected.Stderr)
-			}
-		})
-	}
-}
-
-// TestPartialBulkDeletionWarns also checks that standard error remains one problem document.
-func TestPartialBulkDeletionWarns(t *testing.T) {
-	const partlyRejected = `{"total":2,"changed":1,"refused":1,"done":true}`
-	for name, test := range map[string]struct {
-		flags, response string
-		wantWarning     bool
-	}{
-		"partly rejected": {"--delete", partlyRejected, true},
-		"interrupted":     {"--delete", `{"total":2}`, true},
-		"all rejected":    {"--delete", `{"total":2,"refused":2,"done":true}`, false},
-		"confirmed":       {"--delete --yes", partlyRejected, false},
-		"reversible":      {"--pause", partlyRejected, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-				fmt.Fprintln(w, test.response)
-			}))
-			defer node.Close()
-			got := runCLI(t, strings.Fields("sku bulk mug cup --json --ops-url "+node.URL+" "+test.flags)...)
-			got.ExpectCodeAndStderr(t, exitError)
-			if !json.Valid([]byte(got.Stderr)) || strings.Contains(got.Stderr, "cannot be undone") != test.wantWarning {
-				t.Errorf("standard error is %q, want a problem document and a warning: %v", got.Stderr, test.wantWarning)
-			}
-		})
-	}
 }
 
 // acceptEveryRequest is a fake admin API. Its cluster can be split and upgraded.

@@ -67,7 +67,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root.SetOut(stdout)
 	root.SetErr(stderr)
 	cmd, err := root.ExecuteContextC(cli.WithCommandLine(ctx, args))
-	err = cli.WarnIfUnconfirmed(cmd, cli.FlushWarnings(cmd, err))
+	err = cli.FlushWarnings(cmd, err)
 	if err == nil {
 		return exitOK
 	}

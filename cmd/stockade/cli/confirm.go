@@ -25,12 +25,13 @@ func AddYesFlag(cmd *cobra.Command) *bool {
 	return yes
 }
 
-// AcceptYesFlag adds a hidden --yes to all commands below root that call the API and lack the flag. A script can then
-// pass --yes without knowing which commands ask or warn.
+// AcceptYesFlag adds a hidden --yes to the commands below root that call the API or are destructive, and lack the flag.
+// A script can then pass --yes without knowing which commands ask.
 func AcceptYesFlag(root *cobra.Command) {
 	for _, cmd := range root.Commands() {
 		AcceptYesFlag(cmd)
-		if cmd.Flags().Lookup("ops-url") != nil && cmd.Flags().Lookup("yes") == nil {
+		mayAsk := cmd.Flags().Lookup("ops-url") != nil || cmd.Annotations[DestructiveAnnotation] != ""
+		if mayAsk && cmd.Flags().Lookup("yes") == nil {
 			cmd.Flags().Bool("yes", false, "do not ask questions")
 			_ = cmd.Flags().MarkHidden("yes") // The flag exists.
 			MarkFlagsDestructive(cmd, "yes")
@@ -47,11 +48,6 @@ func HasYesFlag(cmd *cobra.Command) bool {
 // IsUnconfirmed reports whether a command can get no confirmation, because it has neither a terminal nor --yes.
 func IsUnconfirmed(cmd *cobra.Command) bool {
 	return !HasYesFlag(cmd) && !IsTerminal(cmd.InOrStdin())
-}
-
-// WithConfirmation is like WithPreview, and also warns if the command ran without confirmation.
-func WithConfirmation(cmd *cobra.Command, preview PreviewFunc) *cobra.Command {
-	return WithPreview(recordOnSuccess(cmd), preview)
 }
 
 // WithPreview makes cmd show a preview and ask for confirmation before it runs, and adds --yes and --dry-run.

@@ -1,16 +1,15 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"os"
 	"regexp"
 	"strings"
 
+	"github.com/go-json-experiment/json"
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -180,29 +179,40 @@ type localProblem struct {
 	Detail string `json:"detail"`
 }
 
+// apiProblem is a problem document of the API, with the fields that a command adds.
+type apiProblem struct {
+	IdempotencyKey string         `json:"idempotency_key,omitempty"`
+	Warning        string         `json:"warning,omitempty"`
+	Received       jsontext.Value `json:",embed"` // The document keeps the fields that only newer nodes know.
+}
+
 // EncodeProblem encodes an error as a one-line JSON problem document. If the error came from the API and a retry
-// needs a generated idempotency key, the document includes that key. It also includes the warning of WarnIfUnconfirmed,
-// WarnIfStopFailed or WithProblemWarning.
+// needs a generated idempotency key, the document includes that key. It also includes the warning of WarnIfStopFailed
+// or WithProblemWarning.
 func EncodeProblem(err error) []byte {
-	var p *admin.Problem
-	var t translatedError
-	var line bytes.Buffer
-	if errors.As(err, &p) && json.Compact(&line, p.RawBody) == nil {
-		if errors.As(err, &t) && t.idempotencyKey != "" {
-			appendJSONField(&line, "idempotency_key", t.idempotencyKey)
+	if p, isProblem := errors.AsType[*admin.Problem](err); isProblem {
+		document := apiProblem{Warning: warningOf(err), Received: p.RawBody}
+		if translated, isTranslated := errors.AsType[translatedError](err); isTranslated {
+			document.IdempotencyKey = translated.idempotencyKey
 		}
-		if errors.Is(err, errUnconfirmed) {
-			appendJSONField(&line, "warning", errUnconfirmed.Error())
-		} else if _, stopFailed := errors.AsType[failedStopError](err); stopFailed {
-			appendJSONField(&line, "warning", problems.SalesMayContinue)
-		} else if warned, hasWarning := errors.AsType[warnedError](err); hasWarning {
-			appendJSONField(&line, "warning", warned.warning)
+		if line, encodingErr := json.Marshal(&document); encodingErr == nil {
+			return line
 		}
-		return line.Bytes()
 	}
 	// Encoding strings cannot fail.
-	encoded, _ := json.Marshal(localProblem{"about:blank", "The command failed", err.Error()})
-	return encoded
+	line, _ := json.Marshal(localProblem{"about:blank", "The command failed", err.Error()}, jsontext.AllowInvalidUTF8(true))
+	return line
+}
+
+// warningOf returns the warning that an error carries, or "".
+func warningOf(err error) string {
+	if _, stopFailed := errors.AsType[failedStopError](err); stopFailed {
+		return problems.SalesMayContinue
+	}
+	if warned, hasWarning := errors.AsType[warnedError](err); hasWarning {
+		return warned.warning
+	}
+	return ""
 }
 
 // warnedError is the result of WithProblemWarning.
@@ -216,12 +226,6 @@ func (e warnedError) Unwrap() error { return e.error }
 // WithProblemWarning returns an error with the same message. With --json, the API's problem document replaces that
 // message, and then gets the warning as a field.
 func WithProblemWarning(err error, warning string) error { return warnedError{err, warning} }
-
-// appendJSONField adds a field to a compact JSON object that is not empty. name and value must be printable ASCII.
-func appendJSONField(object *bytes.Buffer, name, value string) {
-	object.Truncate(object.Len() - len("}"))
-	fmt.Fprintf(object, ",%q:%q}", name, value)
-}
 
 // shellSafeWord matches a value that needs no quotes in a shell.
 var shellSafeWord = regexp.MustCompile(`^[\w/.,:=+-]+$`)

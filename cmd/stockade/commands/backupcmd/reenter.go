@@ -129,7 +129,6 @@ func (c *reenterCommand) run(cmd *cobra.Command, args []string) error {
 	if err := c.saveIDs(c.earlierIDs); err != nil { // This shows that the file is writable.
 		return fmt.Errorf("nothing was re-entered: %w", err)
 	}
-	cli.RecordIrreversibleChange(cmd)
 	stopProgress := c.showProgress(cmd)
 	report, ids, applyErr := c.plan.Apply(cmd.Context(), c.earlierIDs)
 	stopProgress()

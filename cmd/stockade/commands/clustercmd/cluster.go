@@ -118,13 +118,9 @@ func asClusterOperation(
 	wait := cli.WithAPIFlags(cmd).Flags().Bool("wait", false, "wait until the operation is complete, and show its progress")
 	cmd.Args = cobra.ExactArgs(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		r := request(args[0])
-		body, err := cli.CallAPI(cmd, r)
+		body, err := cli.CallAPI(cmd, request(args[0]))
 		if err != nil {
 			return err
-		}
-		if r.Method == http.MethodDelete { // Only the removal of a node is permanent.
-			cli.RecordIrreversibleChange(cmd)
 		}
 		if *wait {
 			return waitForOperations(cmd, body, func() bool { return isDone != nil && isDone(cmd, args[0]) })

@@ -87,7 +87,7 @@ The commands identify each key by a short name that does not reveal the key.`,
 			return save(cmd, keys, err)
 		}},
 		change("use", "Make a key the primary key, which encrypts outgoing gossip", (*gossip.Keys).SetPrimary),
-		cli.WithWarning(change("remove", "Remove a key from the accepted keys", (*gossip.Keys).Remove)),
+		cli.MarkDestructive(change("remove", "Remove a key from the accepted keys", (*gossip.Keys).Remove)),
 	)
 	return cmd
 }

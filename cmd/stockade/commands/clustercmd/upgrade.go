@@ -63,9 +63,6 @@ On a terminal, the command shows what will change and asks for confirmation.`,
 		if _, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/upgrade"}); err != nil {
 			return err
 		}
-		if newest > c.Format {
-			cli.RecordIrreversibleChange(cmd)
-		}
 		return cli.FetchAndPrint(cmd, statusRequest, func(w io.Writer, upgraded *api.Cluster) {
 			showFormatVersion(w, upgraded)
 			showGuestRejection(w, c.UpgradeWait)

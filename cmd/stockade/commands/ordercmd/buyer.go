@@ -51,7 +51,7 @@ confirmation.`,
 		body := api.EraseBuyerRequest{BuyerID: args[0]}
 		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/buyers/erase", Body: body}, showBuyerErasureResult)
 	}
-	return cli.WithConfirmation(cmd, previewBuyerErasure)
+	return cli.WithPreview(cmd, previewBuyerErasure)
 }
 
 // previewBuyerErasure is the cli.PreviewFunc of "stockade buyer erase". It lists the buyer's most recent

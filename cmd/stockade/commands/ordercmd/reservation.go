@@ -142,7 +142,7 @@ such as another location. This requires --happened-at. Pass the same time in a r
 		body.From = cmp.Or(body.From, api.FromShipped)
 		return body, nil
 	})
-	return cli.WithWarning(cmd)
+	return cli.MarkDestructive(cmd)
 }
 
 // withOrderAction completes a command that posts to the reservation endpoint of the same name. buildBody receives the

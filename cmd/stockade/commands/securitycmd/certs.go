@@ -64,7 +64,7 @@ The same steps replace a lost ca.key.`,
 	cmd.AddCommand(
 		newCertsCreateCommand(),
 		newCAChangeCommand("add-authority", "Create a new CA and keep trusting the old one", afterAddingCA, addAuthority),
-		cli.WithWarning(newCAChangeCommand("remove-authority", "Stop trusting all CAs except the newest", afterRemovingCA, removeAuthority)),
+		cli.MarkDestructive(newCAChangeCommand("remove-authority", "Stop trusting all CAs except the newest", afterRemovingCA, removeAuthority)),
 	)
 	return cmd
 }

@@ -61,9 +61,6 @@ func registerAndPrintSecret(cmd *cobra.Command, request admin.Request, token cre
 	if err != nil {
 		return err
 	}
-	if cmd.Flags().Changed("new-secret") { // The old secret is lost.
-		cli.RecordIrreversibleChange(cmd)
-	}
 	if err := printSecret(cmd, body, token); err != nil {
 		return token.explainUnprinted("is in effect, but cannot be printed", err, mayReveal)
 	}

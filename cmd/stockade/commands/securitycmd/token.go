@@ -173,7 +173,7 @@ file before the command can read a token from it.`,
 	}
 	newSecret := cmd.Flags().Bool("new-secret", false, "replace the secret and print the new token")
 	cli.MarkFlagsDestructive(cmd, "new-secret")
-	cli.AddYesFlagWithoutPrompt(cmd)
+	cli.MarkDestructive(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		current, err := findToken(cmd, args[0])
 		if err != nil {
@@ -226,7 +226,7 @@ confirmation.`
 		_, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodDelete, Path: tokensPath + "/" + url.PathEscape(args[0])})
 		return err
 	}
-	return cli.WithConfirmation(cli.WithAPIFlags(cmd), func(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
+	return cli.WithPreview(cli.WithAPIFlags(cmd), func(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
 		k, err := findToken(cmd, args[0])
 		if err == nil {
 			fmt.Fprintf(w, "Token %s has the role %s. Last used: %s.\nRequests with this token will be rejected immediately. Clients that use it will need a new token.\n", k.Name, k.Role, formatLastUse(cmd, k))

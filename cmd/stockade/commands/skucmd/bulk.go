@@ -150,8 +150,7 @@ func newSKUBulkCommand() *cobra.Command {
 	return cmd
 }
 
-// runBulkChange applies a bulk change. It warns if even a part of an irreversible change ran without confirmation.
-// hasPreview says that the user has already seen the warnings of a dry run.
+// runBulkChange applies a bulk change. hasPreview says that the user has already seen the warnings of a dry run.
 func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string, check cli.ChangeCheck, hasPreview bool) error {
 	show := func(w io.Writer, r *api.BulkResult) {
 		cli.ShowBulkResult(w, r, body)
@@ -170,10 +169,6 @@ func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string, check 
 			advice = adviceAfterShipment
 		}
 		err = recentCountsWarning(outcome.recentCounts, advice).Report(cmd, err)
-	}
-	isIrreversible := body.Delete || body.SoldBefore != 0
-	if isIrreversible && outcome.mayHaveChanged {
-		cli.RecordIrreversibleChange(cmd)
 	}
 	return warnIfPauseFailed(body, err)
 }

@@ -48,7 +48,7 @@ To delete several SKUs, use "stockade sku bulk --delete".`,
 		_, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodDelete, Path: cli.SKUPath(args[0], "")})
 		return warning.ReportOnSuccess(cmd, err)
 	}
-	return cli.WithConfirmation(cmd, previewSKUDeletion)
+	return cli.WithPreview(cmd, previewSKUDeletion)
 }
 
 // checkUnshippedUnits returns the warning for the deletion of a SKU, whose response has no body. A failed check never

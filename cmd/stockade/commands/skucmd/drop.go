@@ -44,7 +44,7 @@ To reset one buyer, use "stockade sku buyer" with --reset.`,
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())},
 		}, showResetBuyers)
 	}
-	return cli.WithConfirmation(cmd, previewBuyersReset)
+	return cli.WithPreview(cmd, previewBuyersReset)
 }
 
 // previewBuyersReset is the cli.PreviewFunc of "stockade sku reset-buyers".
@@ -115,7 +115,7 @@ On a terminal, the command shows the number of entries and asks for confirmation
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())},
 		}, showClearedWaitlist)
 	}
-	return cli.WithConfirmation(cmd, previewWaitlistClearing)
+	return cli.WithPreview(cmd, previewWaitlistClearing)
 }
 
 // previewWaitlistClearing is the cli.PreviewFunc of "stockade sku clear-waitlist". It requires confirmation even
