@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/url"
+	"strings"
 
 	"stockade/router/api"
 )
@@ -14,6 +16,9 @@ import (
 //
 // The key parameter of a method makes the call idempotent, even across processes. If key is empty, the method
 // generates a key for its own retries.
+//
+// Stockade rejects a change that is probably a mistake with an [api.Objection]. If the change is intended, pass the
+// code of the objection as allow, such as [api.ObjectionStartInPast]. The same key remains valid.
 type Stock struct{ c *Client }
 
 // NewStock returns a [Stock] for the given configuration. [Config.Nodes] must list admin ports. A Stock uses
@@ -47,8 +52,8 @@ func (s *Stock) Audit(ctx context.Context, sku string) (*api.Audit, error) {
 //
 // If r.Tracked points to false, the SKU never sells out. Restocks, adjustments, inventory counts and moves of such a
 // SKU fail with [SKUUntracked].
-func (s *Stock) Create(ctx context.Context, key, sku string, r api.PutSKURequest) (*api.SKUVersion, error) {
-	req, err := newPost(skuPath(sku), cmp.Or(key, NewKey()), &r)
+func (s *Stock) Create(ctx context.Context, key, sku string, r api.PutSKURequest, allow ...string) (*api.SKUVersion, error) {
+	req, err := newPost(skuPath(sku)+allowQuery(allow), cmp.Or(key, NewKey()), &r)
 	if err != nil {
 		return nil, err
 	}
@@ -58,13 +63,13 @@ func (s *Stock) Create(ctx context.Context, key, sku string, r api.PutSKURequest
 
 // Change updates the policy of a SKU. The keys of settings are JSON field names, such as "max_per_buyer". A
 // nil value resets the field to its default. Change fails with [SKUNotFound] if the SKU does not exist.
-func (s *Stock) Change(ctx context.Context, sku string, settings map[string]any) (*api.SKUVersion, error) {
-	return s.ChangeWithKey(ctx, "", sku, settings)
+func (s *Stock) Change(ctx context.Context, sku string, settings map[string]any, allow ...string) (*api.SKUVersion, error) {
+	return s.ChangeWithKey(ctx, "", sku, settings, allow...)
 }
 
 // ChangeWithKey is like [Stock.Change], but takes the idempotency key.
-func (s *Stock) ChangeWithKey(ctx context.Context, key, sku string, settings map[string]any) (*api.SKUVersion, error) {
-	req, err := newPost(skuPath(sku), cmp.Or(key, NewKey()), settings)
+func (s *Stock) ChangeWithKey(ctx context.Context, key, sku string, settings map[string]any, allow ...string) (*api.SKUVersion, error) {
+	req, err := newPost(skuPath(sku)+allowQuery(allow), cmp.Or(key, NewKey()), settings)
 	if err != nil {
 		return nil, err
 	}
@@ -116,18 +121,24 @@ func (s *Stock) Pause(ctx context.Context, key, sku string) (*api.SKUVersion, er
 
 const opResume = "resume"
 
-// Resume resumes the sale of a paused SKU.
-func (s *Stock) Resume(ctx context.Context, key, sku string) (*api.SKUVersion, error) {
-	return s.postSKUOperation(ctx, opResume, key, sku, nil)
+// Resume resumes the sale of a paused SKU. It fails with the code [api.ObjectionInterruptedDraw] if turns of a draw have
+// passed during the pause.
+func (s *Stock) Resume(ctx context.Context, key, sku string, allow ...string) (*api.SKUVersion, error) {
+	return s.resume(ctx, key, sku, 0, allow)
 }
 
 // ResumeVersion is like [Stock.Resume], but fails with [PreconditionFailed] unless the SKU has the given version. It
 // returns an error without sending a request if version is 0, which no SKU has.
-func (s *Stock) ResumeVersion(ctx context.Context, key, sku string, version uint64) (*api.SKUVersion, error) {
+func (s *Stock) ResumeVersion(ctx context.Context, key, sku string, version uint64, allow ...string) (*api.SKUVersion, error) {
 	if version == 0 {
 		return nil, errors.New("resume: no SKU has version 0: pass the Version of the SKU, or call Resume to skip the check")
 	}
-	req, err := newPost(skuPath(sku)+"/"+opResume, cmp.Or(key, NewKey()), nil)
+	return s.resume(ctx, key, sku, version, allow)
+}
+
+// resume resumes a SKU that has the given version. Version 0 matches any SKU.
+func (s *Stock) resume(ctx context.Context, key, sku string, version uint64, allow []string) (*api.SKUVersion, error) {
+	req, err := newPost(skuPath(sku)+"/"+opResume+allowQuery(allow), cmp.Or(key, NewKey()), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -161,6 +172,14 @@ func (s *Stock) postSKUOperation(ctx context.Context, op, key, sku string, docum
 		return nil, err
 	}
 	return writeUnbatched[api.SKUVersion](ctx, s.c, op, req)
+}
+
+// allowQuery returns the query that overrides the objections with the given codes, or "" if there are none.
+func allowQuery(codes []string) string {
+	if len(codes) == 0 {
+		return ""
+	}
+	return "?allow=" + url.QueryEscape(strings.Join(codes, ","))
 }
 
 func skuPath(sku string) string { return "/v1/skus/" + api.SKUSegment(sku) }

@@ -276,9 +276,10 @@ func callGoStockClient(t *testing.T, call *conformanceCall, sku string, argsJSON
 		t.Fatal(err)
 	}
 	defer s.Close()
+	allow := strings.FieldsFunc(decodeJSON[struct{ Allow string }](t, argsJSON).Allow, func(r rune) bool { return r == ',' })
 	switch ctx := t.Context(); call.Call {
 	case "put_sku":
-		if _, err := s.Create(ctx, "", sku, decodeJSON[api.PutSKURequest](t, argsJSON)); err != nil {
+		if _, err := s.Create(ctx, "", sku, decodeJSON[api.PutSKURequest](t, argsJSON), allow...); err != nil {
 			return nil, err
 		}
 		return s.SKU(ctx, sku)
@@ -295,7 +296,7 @@ func callGoStockClient(t *testing.T, call *conformanceCall, sku string, argsJSON
 	case "pause":
 		return s.Pause(ctx, "", sku)
 	case "resume":
-		return s.Resume(ctx, "", sku)
+		return s.Resume(ctx, "", sku, allow...)
 	case "reset_buyers":
 		return s.ResetBuyers(ctx, "", sku)
 	case "clear_waitlist":
@@ -303,7 +304,8 @@ func callGoStockClient(t *testing.T, call *conformanceCall, sku string, argsJSON
 	case "patch_sku":
 		settings := decodeJSON[map[string]any](t, argsJSON)
 		delete(settings, "sku")
-		if _, err := s.Change(ctx, sku, settings); err != nil {
+		delete(settings, "allow")
+		if _, err := s.Change(ctx, sku, settings, allow...); err != nil {
 			return nil, err
 		}
 		return s.SKU(ctx, sku)

@@ -37,17 +37,17 @@ var goParameters = map[string][]string{
 	"Client.Ship":            {"key", "id", "lines"},
 	"Client.ShipAs":          {"key", "id", "request"},
 	"Client.CancelShipment":  {"key", "id", "request"},
-	"Stock.Create":           {"key", "sku", "request"},
-	"Stock.Change":           {"sku", "request"},
-	"Stock.ChangeWithKey":    {"key", "sku", "request"},
+	"Stock.Create":           {"key", "sku", "request", "allow"},
+	"Stock.Change":           {"sku", "request", "allow"},
+	"Stock.ChangeWithKey":    {"key", "sku", "request", "allow"},
 	"Stock.Restock":          {"key", "sku", "request"},
 	"Stock.Adjust":           {"key", "sku", "request"},
 	"Stock.Count":            {"key", "sku", "request"},
 	"Stock.CountByBooked":    {"key", "sku", "request"},
 	"Stock.Move":             {"key", "sku", "request"},
 	"Stock.Pause":            {"key", "sku"},
-	"Stock.Resume":           {"key", "sku"},
-	"Stock.ResumeVersion":    {"key", "sku", "if_match"},
+	"Stock.Resume":           {"key", "sku", "allow"},
+	"Stock.ResumeVersion":    {"key", "sku", "if_match", "allow"},
 	"Stock.ResetBuyers":      {"key", "sku"},
 	"Stock.ClearWaitlist":    {"key", "sku"},
 }
@@ -207,14 +207,20 @@ func goParametersOf(c *sweptCall, value any) (parameters []any, err error) {
 	if value == nil && len(c.at) > 0 && c.at[len(c.at)-1] == firstElement && c.write.id != "patch_sku" {
 		return nil, errors.New("an element cannot be nil")
 	}
-	for i, name := range goParameters[c.Method] {
-		argument := rest[name]
+	if codes, ok := rest["allow"].(string); ok && codes != "" { // Go takes a list.
+		rest["allow"] = strings.Split(codes, ",")
+	}
+	arguments := make(map[string]any)
+	for _, name := range goParameters[c.Method] {
+		arguments[name] = rest[name]
 		delete(rest, name)
-		if name == "request" {
-			argument = maps.Clone(rest)
-			clear(rest)
-		}
-		parameter, err := toGoValue(argument, signature.In(i+1))
+	}
+	if _, hasRequest := arguments["request"]; hasRequest {
+		arguments["request"] = maps.Clone(rest)
+		clear(rest)
+	}
+	for i, name := range goParameters[c.Method] {
+		parameter, err := toGoValue(arguments[name], signature.In(i+1))
 		if err != nil {
 			return nil, err
 		}

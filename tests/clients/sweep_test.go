@@ -348,8 +348,8 @@ func (c *sweptCall) mayOmit(hasGeneratedKey bool) bool {
 		return isEmpty && hasGeneratedKey
 	case isAbsent:
 		return true
-	case c.place() == "query": // A query cannot express null.
-		return c.value == nil
+	case c.place() == "query": // A query cannot express null, or the empty list of Go's variadic parameter.
+		return c.value == nil || c.language == "go" && c.isEmptyList()
 	case c.language == "go":
 		return mayOmitInGo(c)
 	}
