@@ -35,9 +35,8 @@ func TestCommandsReportWarningsOnce(t *testing.T) {
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
 		return order.ID
 	}
-	const replay, bundle = "This is a replay", "each component instead: mug."
+	const replay = "This is a replay"
 	expect("sku put mug --on-hand 10", "")
-	expect("sku put kit --components mug=1", "")
 
 	id := sell()
 	expect("reservation ship "+id+" --all", "")
@@ -48,13 +47,6 @@ func TestCommandsReportWarningsOnce(t *testing.T) {
 	expect(cancelShipment, replay)
 	expect("reservation return "+id+" --all --from unshipped", "")
 	expect("reservation ship "+sell()+" --all", "")
-
-	expect("sku reset-buyers kit", bundle)
-	expect("sku clear-waitlist kit", bundle)
-	expect("sku buyer kit ann --reset", bundle)
-	expect("sku ship kit --sold-before now", bundle)
-	expect("sku buyer mug ann --reset", "")
-	expect("sku bulk --prefix MUG --pause", "No SKU matches")
 
 	for _, commandLine := range []string{
 		"sku restock mug 1", "sku reset-buyers mug", "sku buyer mug ann --reset", "sku clear-waitlist mug", "sku set mug --low-at 1",

@@ -122,19 +122,27 @@ type typedInput struct{ io.Reader }
 
 func (typedInput) IsTerminal() bool { return true }
 
-// declinePrompt runs a command on a terminal, declines its prompt, and returns its output.
-func declinePrompt(t *testing.T, args ...string) string {
+// runOnTerminal runs a command on a terminal on which the user types input, and returns its output and its error.
+func runOnTerminal(t *testing.T, input string, args ...string) (string, error) {
 	t.Helper()
 	var output strings.Builder
 	root := newRootCommand()
 	root.SetArgs(args)
-	root.SetIn(typedInput{strings.NewReader("no\n")})
+	root.SetIn(typedInput{strings.NewReader(input)})
 	root.SetOut(&output)
 	root.SetErr(&output)
-	if err := root.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), "canceled") {
+	err := root.ExecuteContext(t.Context())
+	return output.String(), err
+}
+
+// declinePrompt runs a command on a terminal, declines its prompt, and returns its output.
+func declinePrompt(t *testing.T, args ...string) string {
+	t.Helper()
+	output, err := runOnTerminal(t, "no\n", args...)
+	if err == nil || !strings.Contains(err.Error(), "canceled") {
 		t.Errorf("%v returned %v, want it to be canceled", args, err)
 	}
-	return output.String()
+	return output
 }
 
 // acceptEveryRequest is a fake admin API. Its cluster can be split and upgraded.

@@ -36,8 +36,9 @@ func TestDestructiveCommandPreviews(t *testing.T) {
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+reservation.ID+"/confirm", "", nil)
 	expectRun(exitOK, "confirmed: 2 × demo", "buyer", "erase", "b17", "--dry-run")
 	expectRun(exitOK, "appears in 1 record ", "buyer", "erase", "b17", "--dry-run") // The first dry run erased nothing.
-	expectRun(exitOK, "including 2 committed. Its stock and policy will be deleted permanently.\nWarning: The deletion discards 2 sold units", "sku", "delete", "demo", "--dry-run")
+	expectRun(exitOK, "including 2 committed. Its stock and policy will be deleted permanently.", "sku", "delete", "demo", "--dry-run")
 	expectRun(exitOK, "The SKU was last requested", "sku", "delete", "demo", "--dry-run")
+	expectRun(exitOK, "The deletion will be rejected: SKU demo is not paused", "sku", "delete", "demo", "--dry-run")
 
 	expectRun(exitError, "from 60 days to 1 hour", "cluster", "set", "returns-for", "60m")
 	expectRun(exitOK, "Return window: 60 days", "cluster", "status")

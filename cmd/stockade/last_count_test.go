@@ -13,7 +13,7 @@ import (
 	"stockade/tests/harness/apitest"
 )
 
-// TestCommandsNameTheLastCount enters movements two days after a count, and then deletes SKUs that have paid orders.
+// TestCommandsNameTheLastCount enters movements two days after a count.
 func TestCommandsNameTheLastCount(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	r := startCLI(t, clitest.WithFreePortFlags("dev")...)
@@ -31,9 +31,7 @@ func TestCommandsNameTheLastCount(t *testing.T) {
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
 		return order.ID
 	}
-	for _, sku := range []string{"mug", "cup", "pot"} {
-		expect("sku put "+sku+" --on-hand 10", "Created")
-	}
+	expect("sku put mug --on-hand 10", "Created")
 	countedAt := time.Now().Add(time.Minute)
 	before := api.TimeOf(countedAt.Add(-time.Second)).String()
 	advanceClock := func(to time.Time) {
@@ -60,10 +58,4 @@ func TestCommandsNameTheLastCount(t *testing.T) {
 	keyedReturn := "reservation return " + id + " mug=1 --from shipped --json --idempotency-key k --happened-at " + before
 	expect(keyedReturn, "Warning: mug: The stock on hand does not change")
 	expect(keyedReturn, "Warning: ") // A replay has only its own warning.
-
-	for sku, commandLine := range map[string]string{"cup": "sku delete cup", "pot": "sku bulk pot --delete"} {
-		sell(sku, sku)
-		expect("sku bulk "+sku+" --pause", "1 of 1 SKU changed")
-		expect(commandLine, "4 sold units that are not marked as shipped ("+sku+")")
-	}
 }

@@ -100,7 +100,7 @@ func TestScheduleDraw(t *testing.T) {
 	expect(exitOK, "availability shoe --buyer ann --strong", "the turn of buyer ann is at "+ann.OpensAt.String())
 }
 
-// TestCommandsWarnAboutWaitingBuyers also checks that every such command still succeeds.
+// TestCommandsWarnAboutWaitingBuyers runs changes that name their effect, or that allow their objection.
 func TestCommandsWarnAboutWaitingBuyers(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	const schedule = "sku set shoe --sale-starts-at 2099-01-05T20:00:00Z --draw-seconds 86400"
@@ -111,19 +111,17 @@ func TestCommandsWarnAboutWaitingBuyers(t *testing.T) {
 	}{
 		{"sku put shoe --on-hand 7", false},
 		{schedule, false},
-		{"sku set shoe --sale-starts-at 2020-01-05T20:00:00Z --metadata {} --json", true},
+		{"sku set shoe --sale-starts-at 2020-01-05T20:00:00Z --allow start-in-past --json", true},
 		{schedule, false},
 		{"sku put shoe --replace", true},
 		{schedule, false},
 		{"sku bulk shoe --draw-seconds 0 --dry-run", true},
 		{"sku bulk shoe --sale-starts-at now", true},
 		{"sku pause shoe", false},
-		{"sku resume shoe", true},
+		{"sku resume shoe --allow interrupted-draw", true},
 		{"sku bulk shoe --pause --idempotency-key pause", false},
-		{"sku undo pause --dry-run", true},
-		{"sku undo pause", true},
-		{"cluster stop-sales", false},
-		{"cluster resume-sales", true},
+		{"sku undo pause --allow interrupted-draw --dry-run", true},
+		{"sku undo pause --allow interrupted-draw", true},
 		{"sku set shoe --sale-ends-at now", false},
 		{"sku set shoe --sale-ends-at=", true},
 	} {
@@ -134,26 +132,6 @@ func TestCommandsWarnAboutWaitingBuyers(t *testing.T) {
 		}
 		if got.ExitCode != exitOK || strings.Contains(output, "7 units of 1 SKU (shoe)") != step.warns {
 			t.Errorf("%s returned %+v, want success (with a warning: %t)", step.command, got, step.warns)
-		}
-	}
-}
-
-// TestFailedCheckDoesNotPreventAChange also checks that a rejected check causes no warning, because the change reports that error.
-func TestFailedCheckDoesNotPreventAChange(t *testing.T) {
-	for status, warns := range map[int]bool{http.StatusNotFound: false, http.StatusInternalServerError: true} {
-		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path != "/v1/bulk/check" {
-				fmt.Fprint(w, `{"sku":"cap"}`)
-				return
-			}
-			w.Header().Set("Content-Type", "application/problem+json")
-			w.WriteHeader(status)
-			fmt.Fprintf(w, `{"status":%d,"code":"failed"}`, status)
-		}))
-		defer node.Close()
-		got := runCLI(t, "sku", "resume", "cap", "--json", "--ops-url", node.URL)
-		if got.ExitCode != exitOK || strings.Contains(got.Stderr, "could not check") != warns {
-			t.Errorf("after a check with status %d, the command returned %+v, want success (with a warning: %t)", status, got, warns)
 		}
 	}
 }

@@ -38,6 +38,7 @@ func (f *allowFlag) Set(list string) error {
 func AddAllowFlag(cmd *cobra.Command, codes ...string) {
 	var value pflag.Value = &allowFlag{known: codes}
 	cmd.Flags().Var(value, "allow", "make the change despite these objections, as comma-separated `CODES`: "+strings.Join(codes, ", "))
+	MarkFlagsDestructive(cmd, "allow")
 	_ = cmd.RegisterFlagCompletionFunc("allow", cobra.FixedCompletions(codes, cobra.ShellCompDirectiveNoFileComp)) // The flag exists.
 }
 

@@ -26,7 +26,7 @@ func WithAPIFlags(cmd *cobra.Command) *cobra.Command {
 // reports the warnings, as SendChange does.
 func FetchAndPrint[T any](cmd *cobra.Command, r admin.Request, show func(io.Writer, *T)) error {
 	if r.Method != http.MethodGet {
-		return SendChange(cmd, CallAPI, r, ChangeCheck{}, show)
+		return SendChange(cmd, CallAPI, r, show)
 	}
 	body, err := CallAPI(cmd, r)
 	if err != nil {

@@ -39,6 +39,11 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	}
 }
 
+// WarningOfBulkResult returns all warnings of a bulk change, an undo or their dry run.
+func WarningOfBulkResult(r *api.BulkResult) ChangeWarning {
+	return NewChangeWarning(r.Warning, r.Divergence, r.OldWaitlist)
+}
+
 // ShowShortfall prints the shortfall that a bulk change or an undo leaves, and the SKUs whose ready pre-orders may lack
 // their units. subject starts the first sentence.
 func ShowShortfall(w io.Writer, r *api.BulkResult, subject string) {

@@ -12,8 +12,8 @@ import (
 	"stockade/router/warnings"
 )
 
-// ChangeWarning says that a change did nothing, or has an effect that the user may not intend, such as admitting waiting
-// buyers. It is empty if there is nothing to warn of.
+// ChangeWarning describes an effect of a correct change that the user may not expect, such as reopening an ended sale. It
+// is empty if there is nothing to warn of.
 type ChangeWarning string
 
 // NewChangeWarning joins warnings, each of which may be empty.
@@ -68,9 +68,9 @@ func (o *ChangeOutcome) ReplayWarning(cmd *cobra.Command) ChangeWarning {
 // A Sender sends a request, like CallAPI.
 type Sender func(*cobra.Command, admin.Request) ([]byte, error)
 
-// SendChange sends a change, and prints its result with PrintResponse. It then reports a replay, the warning of the
-// response, and the warnings of check, which is the zero value if the command has not checked the change.
-func SendChange[T any](cmd *cobra.Command, send Sender, r admin.Request, check ChangeCheck, show func(io.Writer, *T)) error {
+// SendChange sends a change, and prints its result with PrintResponse. It then reports a replay, and the warning of the
+// response.
+func SendChange[T any](cmd *cobra.Command, send Sender, r admin.Request, show func(io.Writer, *T)) error {
 	var outcome ChangeOutcome
 	onSuccess := r.OnSuccess
 	r.OnSuccess = func(header http.Header) {
@@ -85,5 +85,5 @@ func SendChange[T any](cmd *cobra.Command, send Sender, r admin.Request, check C
 	}
 	_ = json.Unmarshal(body, &outcome) // PrintResponse reports a body that is not valid.
 	err = outcome.ReplayWarning(cmd).ReportOnSuccess(cmd, PrintResponse(cmd, body, show))
-	return check.WarningAfter(outcome).ReportOnSuccess(cmd, err)
+	return ChangeWarning(outcome.Warning).ReportOnSuccess(cmd, err)
 }

@@ -7,12 +7,16 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"stockade/router/api"
 )
 
 // Preview is the result of a PreviewFunc.
 type Preview struct {
 	Phrase   string // The text that the user must type to confirm, or "" if no confirmation is needed.
 	Document any    // The output of --dry-run --json.
+	// Objections are the cluster's objections to the change. They fail a dry run, and a prompt before it asks.
+	Objections []api.Objection
 }
 
 // PreviewFunc writes to w what an irreversible command would do. It changes nothing.
@@ -66,6 +70,9 @@ func WithPreview(cmd *cobra.Command, preview PreviewFunc) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := ObjectionsError(cmd, p.Objections); err != nil {
+				return err
+			}
 			if p.Phrase != "" && !PromptForPhrase(cmd, cmd.ErrOrStderr(), p.Phrase) {
 				return fmt.Errorf("canceled: the input did not match %q", p.Phrase)
 			}
@@ -82,7 +89,10 @@ func printPreview(cmd *cobra.Command, preview PreviewFunc, args []string) error 
 	if err != nil {
 		return err
 	}
-	return PrintDocument(cmd, p.Document, func(w io.Writer, _ any) { fmt.Fprint(w, text.String()) })
+	if err := PrintDocument(cmd, p.Document, func(w io.Writer, _ any) { fmt.Fprint(w, text.String()) }); err != nil {
+		return err
+	}
+	return ObjectionsError(cmd, p.Objections)
 }
 
 // PromptForPhrase asks the user to type phrase, and reports whether the next line of input matches it. The prompt

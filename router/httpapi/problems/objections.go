@@ -37,8 +37,8 @@ func defineObjection(code, title, what, do string) definition {
 	}}
 }
 
-// objectionsProblem returns the problem for all objections of a request. It has the code of the first one.
-func objectionsProblem(objections []api.Objection) *api.Problem {
+// ForObjections returns the problem for all objections of a request. It has the code of the first one.
+func ForObjections(objections []api.Objection) *api.Problem {
 	var codes, details []string
 	for _, objection := range objections {
 		codes = append(codes, objection.Code)

@@ -3,12 +3,16 @@ package clustercmd
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
+	"stockade/internal/wording"
+	"stockade/router/api"
 )
 
 func newStopAndResumeSalesCommands() []*cobra.Command {
@@ -30,15 +34,16 @@ or block the data port of every node and router. Leave the nodes running.`,
 		Long: `Resume sales after "stockade cluster stop-sales". SKUs that were paused individually
 stay paused.
 
-If the stop has interrupted a draw, first set a future start with
-"stockade sku bulk". Otherwise, all buyers whose turns have passed are admitted
-together, and the command prints a warning.`,
+If the stop has interrupted a draw, the command pauses the SKUs of that draw and
+names them, because all buyers whose turns have passed would be admitted together.
+Give them a future start with "stockade sku bulk", and then resume them.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runStopOrResumeSales(cmd) },
 	}}
 	for _, cmd := range all {
 		cmd.Args = cobra.NoArgs
 		cli.WithAPIFlags(cmd)
 	}
+	cli.AddAllowFlag(all[1], api.ObjectionInterruptedDraw)
 	return all
 }
 
@@ -57,8 +62,7 @@ func runStopOrResumeSales(cmd *cobra.Command) error {
 		return err
 	}
 	if !stop {
-		warning := cli.CheckOpening(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/resume-sales/check"}).Warnings()
-		return warning.ReportOnSuccess(cmd, sendStopOrResumeRequest(cmd, version))
+		return sendStopOrResumeRequest(cmd, version)
 	}
 	err = sendStopOrResumeRequest(cmd, version)
 	problem, isProblem := errors.AsType[*admin.Problem](err)
@@ -85,5 +89,25 @@ func sendStopOrResumeRequest(cmd *cobra.Command, version uint64) error {
 		header["If-Match"] = fmt.Sprintf(`"%d"`, version)
 	}
 	request := admin.Request{Method: http.MethodPost, Path: "/v1/cluster/" + cmd.Name(), Header: header}
-	return cli.FetchAndPrint(cmd, request, cli.ShowSalesState)
+	request.Query = map[string]string{"allow": cli.Allowed(cmd)}
+	return cli.FetchAndPrint(cmd, request, func(w io.Writer, sales *api.Sales) {
+		cli.ShowSalesState(w, sales)
+		showInterruptedDraws(w, sales.PausedSKUs)
+	})
+}
+
+// showInterruptedDraws prints the SKUs that resume-sales has paused, as the commands that give them a new draw.
+func showInterruptedDraws(w io.Writer, skus []string) {
+	if len(skus) == 0 {
+		return
+	}
+	operands := make([]string, len(skus))
+	for i, sku := range skus {
+		operands[i] = wording.ShellWord(sku)
+	}
+	names := strings.Join(operands, " ")
+	fmt.Fprintf(w, "\nPaused %s, because the stop has interrupted a draw. For a new draw, set a start in the future, and then resume:\n",
+		wording.Count(len(skus), "SKU"))
+	fmt.Fprintf(w, "  stockade sku bulk --sale-starts-at TIME -- %s\n", names)
+	fmt.Fprintf(w, "  stockade sku bulk --resume -- %s\n", names)
 }

@@ -24,8 +24,8 @@ const (
 
 // orderCheck is what a command has found out before an action on an order. A failed read never prevents the action.
 type orderCheck struct {
-	cli.ChangeCheck
-	lastCount *api.LastCount // It is set only for a movement without a time.
+	includedInCount cli.ChangeWarning
+	lastCount       *api.LastCount // It is set only for a movement without a time.
 }
 
 // checkOrderAction reads what the response to an action does not show. lines is nil for the whole order.
@@ -51,7 +51,7 @@ func checkOrderAction(cmd *cobra.Command, targets []string, id string, body any,
 	if happenedAt == 0 {
 		check.lastCount = last
 	} else if last != nil && happenedAt <= last.CountedAt {
-		check.IncludedInCount = last.SKU + ": " + warnings.IncludedInCount(happenedAt, last.CountedAt, time.Local)
+		check.includedInCount = cli.ChangeWarning(last.SKU + ": " + warnings.IncludedInCount(happenedAt, last.CountedAt, time.Local))
 	}
 	return check
 }

@@ -174,12 +174,13 @@ func withOrderAction(cmd *cobra.Command, allUsage string, buildBody func([]api.L
 			return err
 		}
 		check := checkOrderAction(cmd, *targets, args[0], body, lines)
+		var outcome cli.ChangeOutcome
 		request := admin.Request{
 			Method: http.MethodPost, Path: reservationPath(args[0]) + "/" + cmd.Name(),
-			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
+			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body, OnSuccess: outcome.ReadHeader,
 		}
 		send := func(cmd *cobra.Command, r admin.Request) ([]byte, error) { return cli.CallDataPort(cmd, *targets, r) }
-		return cli.SendChange(cmd, send, request, check.ChangeCheck, func(w io.Writer, r *api.Reservation) {
+		err = cli.SendChange(cmd, send, request, func(w io.Writer, r *api.Reservation) {
 			// Only a read says which lines are goods. The action has succeeded even if that read fails.
 			if current, err := readOrder(cmd, *targets, r.ID); err == nil {
 				r.Untracked = current.Untracked
@@ -191,6 +192,10 @@ func withOrderAction(cmd *cobra.Command, allUsage string, buildBody func([]api.L
 				fmt.Fprintf(w, "\n%s\n", cli.DescribeLastCount(check.lastCount))
 			}
 		})
+		if outcome.IsReplay { // The first attempt may have preceded the count.
+			return err
+		}
+		return check.includedInCount.ReportOnSuccess(cmd, err)
 	}
 	return cmd
 }

@@ -53,6 +53,9 @@ twice. Without that flag, the command warns about counts of the last 24 hours.
 first. It deletes the selected bundles before their components. It cannot be
 undone.
 
+If the cluster objects to the change for any SKU, the command changes nothing. If
+the change is intended, pass the code of the objection with --allow.
+
 The node completes the change even if you interrupt the command. The change is
 recorded as one entry in the audit log. To revert it, use "stockade sku undo".
 
@@ -87,9 +90,10 @@ func newSKUBulkCommand() *cobra.Command {
 	cli.AddMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the units of --delta arrived or were lost, or when those of --sold-before left (default: now)")
 	f.BoolVar(&body.Delete, "delete", false, "delete the selected SKUs; this cannot be undone")
 	f.StringVar(&body.Reference, "reference", "", "`TEXT` that explains the change")
-	dryRun := f.Bool("dry-run", false, "show the selected SKUs and any warnings without changing anything")
+	dryRun := f.Bool("dry-run", false, "show the selected SKUs, and any warnings and objections, without changing anything")
 	yes := cli.AddYesFlag(cmd)
 	addListRejectedFlag(cmd)
+	cli.AddAllowFlag(cmd, append([]string{api.ObjectionInterruptedDraw, api.ObjectionSoldUnits}, policyObjections...)...)
 	cli.MarkFlagsDestructive(cli.MarkDestructive(cmd), "all", "pause", "sold-before", "allow-negative", "delete")
 	cli.AddIdempotencyKeyFlag(cmd, &key)
 	cli.MarkSelectors(cmd, []string{"prefix", "search", "filter"}, "delete", "sold-before")
@@ -127,14 +131,11 @@ func newSKUBulkCommand() *cobra.Command {
 		if body.Validate() != nil || len(header) > 0 {
 			return cli.UsageErrorf(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, --delete, or policy flags)")
 		}
-		var check cli.ChangeCheck
 		hasPreview := *dryRun || !*yes && cli.IsTerminal(cmd.InOrStdin())
 		if hasPreview {
 			if err := previewAndConfirmBulkSelection(cmd, &body, key, *dryRun); err != nil || *dryRun {
 				return err
 			}
-		} else {
-			check = checkChange(cmd, &body)
 		}
 		if body.SoldBefore != 0 && !cmd.Flags().Changed("idempotency-key") {
 			now, err := cli.ServerTime(cmd)
@@ -145,13 +146,13 @@ func newSKUBulkCommand() *cobra.Command {
 				key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
 			}
 		}
-		return runBulkChange(cmd, &body, key, check, hasPreview)
+		return runBulkChange(cmd, &body, key, hasPreview)
 	}
 	return cmd
 }
 
 // runBulkChange applies a bulk change. hasPreview says that the user has already seen the warnings of a dry run.
-func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string, check cli.ChangeCheck, hasPreview bool) error {
+func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string, hasPreview bool) error {
 	show := func(w io.Writer, r *api.BulkResult) {
 		cli.ShowBulkResult(w, r, body)
 		if body.Paused != nil && !*body.Paused {
@@ -161,7 +162,7 @@ func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string, check 
 	outcome, err := runBulkJob(cmd, "/v1/bulk", body, key, show)
 	err = outcome.ReplayWarning(cmd).Report(cmd, err)
 	if !hasPreview {
-		err = outcome.warningAfter(check).Report(cmd, err)
+		err = cli.ChangeWarning(outcome.Warning).Report(cmd, err)
 	}
 	if outcome.mayHaveChanged && !hasPreview {
 		advice := adviceAfterMovement
@@ -182,17 +183,11 @@ func warnIfPauseFailed(body *api.BulkRequest, err error) error {
 }
 
 // previewAndConfirmBulkSelection shows which SKUs a bulk change selects. Unless this is a dry run, it then asks for
-// confirmation and sets body.Expect, so that the change is rejected if the number of selected SKUs changes.
+// confirmation and sets body.Expect, so that the change is rejected if the number of selected SKUs changes. An objection
+// is an error in both cases.
 func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, key string, dryRun bool) error {
-	text, err := cli.CallAPI(cmd, admin.Request{
-		Method: http.MethodPost,
-		Path:   "/v1/bulk",
-		Query:  map[string]string{"dry_run": "1"},
-		Header: map[string]string{"Idempotency-Key": key},
-		Body:   body,
-	})
-	var selected api.BulkResult
-	if err = cmp.Or(err, cli.DecodeResponse(text, &selected)); err != nil {
+	selected, err := fetchBulkDryRun(cmd, body, key)
+	if err != nil {
 		return warnIfPauseFailed(body, err)
 	}
 	show := func(w io.Writer, r *api.BulkResult) {
@@ -204,16 +199,23 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 		cli.ShowWaitlistEntries(w, r)
 		cli.ShowShortfall(w, r, "This change would leave")
 		showShipments(w, r.Shipments)
-		cli.NewChangeWarning(r.Warning, r.Divergence, r.OldWaitlist).Show(w)
+		cli.ShowBulkProblems(w, r)
+		cli.WarningOfBulkResult(r).Show(w)
 	}
 	countsWarning := recentCountsWarning(selected.RecentCounts, adviceBeforeMovement)
 	if dryRun {
-		return countsWarning.ReportOnSuccess(cmd, cli.PrintDocument(cmd, &selected, show))
+		if err := cli.PrintDocument(cmd, selected, show); err != nil {
+			return err
+		}
+		return countsWarning.ReportOnSuccess(cmd, cli.ObjectionsError(cmd, selected.Objections))
 	}
 	table := tabwriter.NewWriter(cmd.ErrOrStderr(), 0, 0, 2, ' ', 0)
-	show(table, &selected)
+	show(table, selected)
 	countsWarning.Show(table)
 	if err := table.Flush(); err != nil {
+		return err
+	}
+	if err := cli.ObjectionsError(cmd, selected.Objections); err != nil {
 		return err
 	}
 	if !cli.PromptForPhrase(cmd, cmd.ErrOrStderr(), "yes") {
@@ -221,6 +223,17 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 	}
 	body.Expect = new(int64(selected.Total))
 	return nil
+}
+
+// fetchBulkDryRun returns the dry run of a bulk change. key may be empty.
+func fetchBulkDryRun(cmd *cobra.Command, body *api.BulkRequest, key string) (*api.BulkResult, error) {
+	return cli.FetchJSON[api.BulkResult](cmd, admin.Request{
+		Method: http.MethodPost,
+		Path:   "/v1/bulk",
+		Query:  map[string]string{"dry_run": "1", "allow": cli.Allowed(cmd)},
+		Header: map[string]string{"Idempotency-Key": key},
+		Body:   body,
+	})
 }
 
 func addListRejectedFlag(cmd *cobra.Command) {

@@ -21,14 +21,6 @@ type bulkOutcome struct {
 	mayHaveChanged bool
 }
 
-// warningAfter returns the warning of the response, and those of the earlier check unless no SKU was changed.
-func (o *bulkOutcome) warningAfter(check cli.ChangeCheck) cli.ChangeWarning {
-	if !o.mayHaveChanged {
-		return cli.ChangeWarning(o.Warning)
-	}
-	return check.WarningAfter(o.ChangeOutcome)
-}
-
 // runBulkJob sends a bulk change or an undo, prints the progress that the node streams back, and prints the result
 // with show. It returns an error if any SKU was rejected.
 func runBulkJob(
@@ -41,7 +33,7 @@ func runBulkJob(
 	response, err := client.Stream(cmd.Context(), admin.Request{
 		Method:    http.MethodPost,
 		Path:      path,
-		Query:     map[string]string{"list_rejected": listRejectedParameter(cmd)},
+		Query:     map[string]string{"list_rejected": listRejectedParameter(cmd), "allow": cli.Allowed(cmd)},
 		Header:    map[string]string{"Accept": "application/x-ndjson", "Idempotency-Key": key},
 		Body:      body,
 		OnSuccess: outcome.ReadHeader,
@@ -65,7 +57,7 @@ func runBulkJob(
 			fmt.Fprintf(cmd.ErrOrStderr(), "Processed %d of %d SKUs\n", done, r.Total)
 		}
 	}
-	outcome.Warning = r.Warning
+	outcome.Warning = string(cli.WarningOfBulkResult(&r))
 	outcome.mayHaveChanged = r.Changed > 0 || r.Retryable > 0
 	if outcome.ReplayWarning(cmd) != "" && !cli.WantsJSON(cmd) {
 		fmt.Fprintln(cmd.OutOrStdout(), "Nothing was changed now. The earlier request with this key had this result:")

@@ -13,7 +13,6 @@ import (
 	"stockade/internal/wording"
 	"stockade/router/api"
 	"stockade/router/client"
-	"stockade/router/warnings"
 )
 
 // This file has the commands that prepare a SKU for its next drop.
@@ -53,27 +52,13 @@ func previewBuyersReset(cmd *cobra.Command, w io.Writer, args []string) (cli.Pre
 	if err != nil {
 		return cli.Preview{}, err
 	}
-	preview := cli.Preview{Phrase: "reset " + args[0], Document: sku}
-	if warning := warnings.NoEffectOnBundle(sku.SKU, sku.Components, warnings.BuyerLimits); warning != "" {
-		cli.ChangeWarning(warning).Show(w)
-		return preview, nil
-	}
 	fmt.Fprintf(w, "The counts of all buyers will be reset for %s.\n", formatLimitScope(sku.SKU, sku.LimitGroup))
 	if sku.MaxPerBuyer == 0 {
 		fmt.Fprintln(w, "The SKU has no per-buyer limit. If you set one later, earlier orders will not count toward it.")
 	} else {
 		fmt.Fprintf(w, "Every buyer can then buy up to %s again.\n", wording.Count(sku.MaxPerBuyer, "unit"))
 	}
-	return preview, nil
-}
-
-// checkResetOfBundle returns the warning for the reset of one buyer, whose response has no body. A failed read omits it.
-func checkResetOfBundle(cmd *cobra.Command, name string) cli.ChangeWarning {
-	sku, err := cli.FetchJSON[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(name, "")})
-	if err != nil {
-		return ""
-	}
-	return cli.ChangeWarning(warnings.NoEffectOnBundle(sku.SKU, sku.Components, warnings.BuyerLimits))
+	return cli.Preview{Phrase: "reset " + args[0], Document: sku}, nil
 }
 
 // formatLimitScope names the SKUs that share the counts of their buyers.
@@ -125,14 +110,9 @@ func previewWaitlistClearing(cmd *cobra.Command, w io.Writer, args []string) (cl
 	if err != nil {
 		return cli.Preview{}, err
 	}
-	preview := cli.Preview{Phrase: "clear " + args[0], Document: sku}
-	if warning := warnings.NoEffectOnBundle(sku.SKU, sku.Components, warnings.Waitlists); warning != "" {
-		cli.ChangeWarning(warning).Show(w)
-		return preview, nil
-	}
 	fmt.Fprintf(w, "The waitlist of SKU %s has %s. Clearing it cancels every entry, but no offers.\n",
 		sku.SKU, formatWaitlistEntries(sku.Waiting))
-	return preview, nil
+	return cli.Preview{Phrase: "clear " + args[0], Document: sku}, nil
 }
 
 func formatWaitlistEntries(n int64) string {

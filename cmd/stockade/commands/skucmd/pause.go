@@ -47,18 +47,18 @@ func newSKUResumeCommand() *cobra.Command {
 		Use:   "resume SKU",
 		Short: "Resume sales of a paused SKU",
 		Long: `Resume sales of a paused SKU. If the pause has interrupted a draw, first set a
-future start with "stockade sku set". Otherwise, all buyers whose turns have
-passed are admitted together, and the command prints a warning.` + pendingShardsHelp,
+future start with "stockade sku set". Otherwise, the command changes nothing,
+because all buyers whose turns have passed would be admitted together.` + pendingShardsHelp,
 		Args: cobra.ExactArgs(1),
 	})
 	cli.AddIdempotencyKeyFlag(cmd, &key)
+	cli.AddAllowFlag(cmd, api.ObjectionInterruptedDraw)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		request := admin.Request{
-			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/resume"),
+			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/resume"), Query: allowQuery(cmd),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())},
 		}
-		check := checkChange(cmd, &api.BulkRequest{SKUs: args, Paused: new(false)})
-		return cli.SendChange(cmd, cli.CallAPI, request, check, withClusterSales(cmd, showSKU))
+		return cli.FetchAndPrint(cmd, request, withClusterSales(cmd, showSKU))
 	}
 	return cmd
 }

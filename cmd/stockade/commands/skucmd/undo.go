@@ -46,6 +46,9 @@ SKUs.
 The undo of an import deletes the SKUs that the import created. A SKU that has
 reservations, sales or later stock changes is paused instead.
 
+If the undo would resume a sale whose draw has continued during the pause, the
+command changes nothing. Set a future start first.
+
 You can also undo a change that was interrupted. A bulk change with
 --sold-before or --delete cannot be undone.
 
@@ -57,6 +60,7 @@ It is safe to repeat the command. It skips SKUs that were already reverted.`,
 	dryRun := cmd.Flags().Bool("dry-run", false, "show what would happen without changing anything")
 	yes := cli.AddYesFlag(cmd)
 	addListRejectedFlag(cmd)
+	cli.AddAllowFlag(cmd, api.ObjectionInterruptedDraw)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ids := strings.Fields(strings.Join(args, " ")) // The summary of an import lists its IDs in one string.
 		if len(ids) == 0 {
@@ -68,18 +72,15 @@ It is safe to repeat the command. It skips SKUs that were already reverted.`,
 				errs = append(errs, printUndoPreview(cmd, id))
 				continue
 			}
-			var check cli.ChangeCheck
 			hasPreview := !*yes && cli.IsTerminal(cmd.InOrStdin())
 			if hasPreview {
 				if err := confirmUndo(cmd, id); err != nil {
 					return errors.Join(append(errs, err)...)
 				}
-			} else {
-				check = cli.CheckOpening(cmd, undoPreviewRequest(cmd, id))
 			}
 			outcome, err := runBulkJob(cmd, undoPath, api.UndoRequest{ID: id}, "", showUndoResult)
 			if !hasPreview {
-				err = outcome.warningAfter(check).Report(cmd, err)
+				err = cli.ChangeWarning(outcome.Warning).Report(cmd, err)
 			}
 			errs = append(errs, err)
 		}
@@ -94,7 +95,10 @@ func printUndoPreview(cmd *cobra.Command, id string) error {
 	if err != nil {
 		return err
 	}
-	return cli.PrintDocument(cmd, preview, showUndoPreview)
+	if err := cli.PrintDocument(cmd, preview, showUndoPreview); err != nil {
+		return err
+	}
+	return cli.ObjectionsError(cmd, preview.Objections)
 }
 
 // confirmUndo shows what an undo would do, and asks for confirmation.
@@ -104,24 +108,23 @@ func confirmUndo(cmd *cobra.Command, id string) error {
 		return err
 	}
 	showUndoPreview(cmd.ErrOrStderr(), preview)
+	if err := cli.ObjectionsError(cmd, preview.Objections); err != nil {
+		return err
+	}
 	if !cli.PromptForPhrase(cmd, cmd.ErrOrStderr(), "yes") {
 		return fmt.Errorf("canceled: %s was not undone", id)
 	}
 	return nil
 }
 
-func undoPreviewRequest(cmd *cobra.Command, id string) admin.Request {
-	return admin.Request{
-		Method: http.MethodPost,
-		Path:   undoPath,
-		Query:  map[string]string{"dry_run": "1", "list_rejected": listRejectedParameter(cmd)},
-		Body:   api.UndoRequest{ID: id},
-	}
-}
-
 // previewUndo returns the dry run of an undo.
 func previewUndo(cmd *cobra.Command, id string) (*api.BulkResult, error) {
-	return cli.FetchJSON[api.BulkResult](cmd, undoPreviewRequest(cmd, id))
+	return cli.FetchJSON[api.BulkResult](cmd, admin.Request{
+		Method: http.MethodPost,
+		Path:   undoPath,
+		Query:  map[string]string{"dry_run": "1", "list_rejected": listRejectedParameter(cmd), "allow": cli.Allowed(cmd)},
+		Body:   api.UndoRequest{ID: id},
+	})
 }
 
 // showUndoPreview prints what an undo would do.
@@ -133,7 +136,7 @@ func showUndoPreview(w io.Writer, r *api.BulkResult) {
 	}
 	cli.ShowShortfall(w, r, "It would leave")
 	cli.ShowBulkProblems(w, r)
-	cli.NewChangeWarning(r.Warning, r.Divergence, r.OldWaitlist).Show(w)
+	cli.WarningOfBulkResult(r).Show(w)
 	if r.GoesOnSale == nil || r.GoesOnSale.SKUs == 0 {
 		if r.Warning == "" {
 			fmt.Fprintln(w, "Nothing would go on sale.")
