@@ -131,7 +131,8 @@ func (c *cleaner) findExistingSKUs(ctx context.Context) (existing []string, err 
 // changeSKUs applies a bulk change, which adds only one entry to the audit log.
 func (c *cleaner) changeSKUs(ctx context.Context, change api.BulkRequest) error {
 	var result api.BulkResult
-	if err := c.admin.do(ctx, adminRequest{method: http.MethodPost, path: "/v1/bulk", body: change, result: &result}); err != nil {
+	const path = "/v1/bulk?allow=" + api.ObjectionSoldUnits // A rehearsal's orders are not real.
+	if err := c.admin.do(ctx, adminRequest{method: http.MethodPost, path: path, body: change, result: &result}); err != nil {
 		return err
 	}
 	if len(result.Reasons) > 0 {
@@ -212,5 +213,5 @@ func sendActions(ctx context.Context, dataPort *adminClient, actions []api.Actio
 // DescribeFailure says what a failed cleanup has left behind, and how to remove it.
 func (c *Cleanup) DescribeFailure() string {
 	return fmt.Sprintf("cannot remove the SKUs %[1]s*: %[2]s. Their sale and their reservations end by themselves. "+
-		"To delete the SKUs after that, run: stockade sku bulk --prefix %[1]s --delete", c.SKUPrefix, strings.TrimSuffix(c.FailureReason, "."))
+		"To delete the SKUs after that, run: stockade sku bulk --prefix %[1]s --delete --allow sold-units", c.SKUPrefix, strings.TrimSuffix(c.FailureReason, "."))
 }

@@ -447,7 +447,7 @@ func (g *callGenerator) resetBuyer() (scriptCall, bool) {
 func (g *callGenerator) pauseOrDelete() (scriptCall, bool) {
 	for _, sku := range shopSKUs {
 		if g.state.sku(sku)["paused"] == "true" {
-			return newCall(http.MethodDelete, "/v1/skus/"+sku, nil), true
+			return newCall(http.MethodDelete, "/v1/skus/"+sku+"?allow=sold-units", nil), true
 		}
 	}
 	return postCall("/v1/skus/"+g.sku()+"/pause", nil), true

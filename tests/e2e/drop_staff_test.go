@@ -148,7 +148,7 @@ func checkDropOrderChanges(d *dropItem) {
 func checkDropDeletion(d *dropItem) {
 	d.giveTenAndSellTwo()
 	d.endSale()
-	apitest.MustCall(d.t, http.StatusNoContent, http.MethodDelete, d.Ops, "/v1/skus/"+d.sku, "", nil)
+	apitest.MustCall(d.t, http.StatusNoContent, http.MethodDelete, d.Ops, "/v1/skus/"+d.sku+"?allow=sold-units", "", nil)
 	d.followRemedy("was deleted", "sku put")
 	if _, sku := d.stock(); sku.SaleEndsAt == 0 {
 		d.t.Error("the recreated SKU has no end time, want a sale that has ended")
@@ -171,7 +171,7 @@ func checkDropDeletion(d *dropItem) {
 func checkRecreationWithOpenSale(d *dropItem) {
 	d.giveTenAndSellTwo()
 	d.endSale()
-	apitest.MustCall(d.t, http.StatusNoContent, http.MethodDelete, d.Ops, "/v1/skus/"+d.sku, "", nil)
+	apitest.MustCall(d.t, http.StatusNoContent, http.MethodDelete, d.Ops, "/v1/skus/"+d.sku+"?allow=sold-units", "", nil)
 	apitest.MustCall(d.t, http.StatusCreated, http.MethodPut, d.Ops, "/v1/skus/"+d.sku, "", map[string]any{"on_hand": 10})
 	d.followRemedy("created again", "--sale-ends-at")
 	d.followRemedy("created again", " external", "SOLD", "0") // The buyer has returned both units.

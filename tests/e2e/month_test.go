@@ -226,7 +226,7 @@ func (s *monthShop) deleteAndCreateAgain() {
 
 func (s *monthShop) replace(sku string, stock monthStock) {
 	s.changeStock(sku, "pause", nil)
-	apitest.MustCall(s.t, http.StatusNoContent, http.MethodDelete, s.node.Ops, "/v1/skus/"+sku, "", nil)
+	apitest.MustCall(s.t, http.StatusNoContent, http.MethodDelete, s.node.Ops, "/v1/skus/"+sku+"?allow=sold-units", "", nil)
 	s.move("deleted", monthUnits{sku: s.stock[sku].onHand}, -1)
 	s.create(sku, stock, monthBody{})
 	s.restock(sku, 1) // The creation adds no row to the history, so the day could otherwise end with the deleted SKU.

@@ -385,7 +385,9 @@ var scenarios = []scenario{
 		func(r *scenarioRun) {
 			r.expectField("/v1/skus/@shoe/availability?buyer_id=@ann", "opens_at", r.Values["turn"])
 			r.expectRejection(`{"sku":"@shoe","quantity":1,"buyer_id":"@ann"}`, "sale-not-open")
-			r.mustSucceed("PATCH /v1/skus/@shoe", "", `{"sale_starts_at":"2020-01-01T00:00:00Z"}`)
+			// Only an open sale accepts a past start without the parameter allow, which older releases lack.
+			r.mustSucceed("PATCH /v1/skus/@shoe", "", `{"sale_starts_at":null,"draw_seconds":null}`)
+			r.mustSucceed("PATCH /v1/skus/@shoe", "", `{"sale_starts_at":"2020-01-01T00:00:00Z","draw_seconds":60}`)
 			r.Values["id"] = r.post("/v1/waitlist", `{"sku":"@shoe","quantity":1,"buyer_id":"@ann"}`).field("id")
 			r.expectField("/v1/skus/@shoe/availability", "waiting", "1")
 		},
