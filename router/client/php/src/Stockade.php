@@ -1233,7 +1233,7 @@ class Stockade extends Client
         mixed ...$changes,
     ): array {
         $key = self::keyOrNewKey($key);
-        return $this->send('PATCH', '/v1/skus/{sku}', compact('sku', 'if_match', 'key'), $changes, responseFields: ['sku', 'version'], query: ['allow']);
+        return $this->send('PATCH', '/v1/skus/{sku}', compact('sku', 'if_match', 'key', 'allow'), $changes, responseFields: ['sku', 'version'], query: ['allow']);
     }
 
     /**
