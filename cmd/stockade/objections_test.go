@@ -84,7 +84,7 @@ func (s *objectionShop) endSaleWithWaitlist(sku string) {
 
 func (s *objectionShop) createGroupMember(sku string) {
 	s.t.Helper()
-	s.mustRun("sku put member-" + sku + " --on-hand 7 --limit-group Group-" + sku)
+	s.mustRun("sku put member-" + sku + " --on-hand 7 --max-per-buyer 1 --limit-group Group-" + sku)
 }
 
 // TestCommandsStopAtObjections checks that only --allow overrides an objection, and that a dry run and a prompt fail like
@@ -101,7 +101,7 @@ func TestCommandsStopAtObjections(t *testing.T) {
 	}{
 		"set":         {(*objectionShop).schedule, "sku set NAME" + pastStart, api.ObjectionStartInPast, false},
 		"replace":     {(*objectionShop).schedule, "sku put NAME --replace" + pastStart, api.ObjectionStartInPast, false},
-		"create":      {(*objectionShop).createGroupMember, "sku put NAME --on-hand 1 --limit-group group-NAME", api.ObjectionSimilarLimitGroup, false},
+		"create":      {(*objectionShop).createGroupMember, "sku put NAME --on-hand 1 --max-per-buyer 1 --limit-group group-NAME", api.ObjectionSimilarLimitGroup, false},
 		"resume":      {(*objectionShop).interruptDraw, "sku resume NAME", api.ObjectionInterruptedDraw, false},
 		"delete":      {(*objectionShop).sellAndPause, "sku delete NAME", api.ObjectionSoldUnits, true},
 		"bulk-delete": {(*objectionShop).sellAndPause, "sku bulk NAME --delete", api.ObjectionSoldUnits, true},

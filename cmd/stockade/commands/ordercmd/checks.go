@@ -11,7 +11,6 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
 	"stockade/router/api"
-	"stockade/router/plan"
 	"stockade/router/warnings"
 )
 
@@ -101,7 +100,9 @@ func readLastCount(cmd *cobra.Command, lines []api.Line) (last *api.LastCount) {
 		return nil
 	}
 	for i := range list.Data {
-		last = plan.LaterCount(last, list.Data[i].SKU, list.Data[i].LastCountedAt)
+		if sku := &list.Data[i]; sku.LastCountedAt != 0 && (last == nil || sku.LastCountedAt > last.CountedAt) {
+			last = &api.LastCount{SKU: sku.SKU, CountedAt: sku.LastCountedAt}
+		}
 	}
 	return last
 }
