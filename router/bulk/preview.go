@@ -30,9 +30,16 @@ type Preview struct {
 	summary      plan.Summary
 	shipments    *api.ShipmentReport
 	short        shortfalls
+	kept         []keptSKU         // Only a dry run has them.
 	opensEarlier bool              // The rules admit the buyers of some SKU earlier than before.
 	keptBundles  map[string]string // For each component, a bundle that is not selected. It is nil until a deletion needs it.
 	readErr      error             // The error of a read that no objection needed. The notes are then incomplete.
+}
+
+// keptSKU is a SKU whose deletion would be rejected.
+type keptSKU struct {
+	name string
+	code allocator.Code
 }
 
 // These are the policy fields that the planner's objections and notes depend on.
@@ -286,6 +293,9 @@ func (p *Preview) add(planned *plan.Plan) {
 	if planned.Change.Policy != nil && planned.Before != nil && !planned.ClosesOrPostponesSale() {
 		p.opensEarlier = true
 	}
+	if p.IsDryRun && p.Action.Delete && planned.Rejection != nil {
+		p.kept = append(p.kept, keptSKU{planned.Change.SKU, planned.Rejection.Code})
+	}
 	if p.showsShipment(planned.Change, planned.Before) {
 		p.shipments = plan.WithShipment(p.shipments, planned.StockAfterShipment())
 	}
@@ -298,6 +308,9 @@ func (p *Preview) add(planned *plan.Plan) {
 func (p *Preview) Report(ctx context.Context, progress *Progress) {
 	p.summary.AddTo(&progress.Result)
 	progress.Result.Shipments = p.shipments
+	for _, sku := range p.kept {
+		progress.addError(sku.name, notDeletableError(sku.name, &router.Rejection{Code: sku.code}))
+	}
 	p.short.report(ctx, p.Router, progress)
 	if p.readErr != nil && p.IsDryRun {
 		progress.AddUnchecked(p.uncheckedQuestion())

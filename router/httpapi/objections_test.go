@@ -315,6 +315,19 @@ func TestReplayMeetsNoObjection(t *testing.T) {
 	h.do("POST", "/v1/skus/shoe-41/resume", "", newKey()).wantProblem(http.StatusConflict, api.ObjectionInterruptedDraw)
 }
 
+func TestDryRunOfARetryMeetsNoObjection(t *testing.T) {
+	h := newDrawHarness(t)
+	const resume = `{"skus":["shoe-41"],"paused":false}`
+	h.postBulk("", resume, jobKey)
+	h.do("POST", "/v1/skus/shoe-41/pause", "").wantStatus(http.StatusOK)
+	if dryRun := h.postBulk("?dry_run=1", resume, jobKey); dryRun.Objections != nil {
+		t.Errorf("the dry run of a retry has the objections %+v, want none", dryRun.Objections)
+	}
+	if dryRun := h.postBulk("?dry_run=1", resume, newKey()); dryRun.Objections == nil {
+		t.Error("the dry run of a new change has no objection, want one")
+	}
+}
+
 // TestChangeIsPlannedAgainAfterAConflict lets another request change the SKU between the plan and its command.
 func TestChangeIsPlannedAgainAfterAConflict(t *testing.T) {
 	const past = `"sale_starts_at":"2020-01-01T00:00:00Z"`
