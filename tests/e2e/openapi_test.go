@@ -129,11 +129,29 @@ func TestResponsesMatchOpenAPI(t *testing.T) {
 	c.checkLists()
 	c.checkLookupsAndImports()
 	c.checkBulkChanges()
+	c.checkHarmfulChanges()
 	c.checkMembershipChanges()
 	c.checkAuxiliaryPaths()
 	c.checkCommonErrors()
 	c.checkBackupAndRestore()
 	c.checkCoverage()
+}
+
+// checkHarmfulChanges resumes an interrupted draw in each way, and sends the writes that a bundle rejects.
+func (c *openAPIChecker) checkHarmfulChanges() {
+	const resume = `{"skus":["drawn"],"paused":false}`
+	c.expect(201, "", putSKU, "drawn", `{"on_hand":1,"sale_starts_at":"`+api.TimeOf(time.Now()).String()+`","draw_seconds":86400}`)
+	c.expect(200, "", "POST /v1/bulk", "", `{"skus":["drawn"],"paused":true}`, "Idempotency-Key: interruption")
+	c.expect(409, api.ObjectionInterruptedDraw, "POST /v1/skus/{sku}/resume", "drawn", "")
+	c.expect(409, api.ObjectionInterruptedDraw, "POST /v1/bulk/undo", "", `{"id":"interruption"}`)
+	c.expect(409, api.ObjectionInterruptedDraw, "POST /v1/bulk", "", resume)
+	c.expect(200, "", "POST /v1/bulk?dry_run=1", "", resume)
+
+	c.expect(201, "", putSKU, "drawn-pair", `{"components":[{"sku":"drawn","quantity":2}]}`)
+	c.expect(409, "sku-has-components", "POST /v1/skus/{sku}/ship", "drawn-pair", `{"sold_before":"2026-01-01T00:00:00Z"}`)
+	for _, path := range []string{"DELETE /v1/skus/{sku}/buyers", "DELETE /v1/skus/{sku}/buyers/{buyer}", "DELETE /v1/skus/{sku}/waitlist"} {
+		c.expect(409, "sku-has-components", path, "drawn-pair", "", "Idempotency-Key: next-drop")
+	}
 }
 
 // checkBulkChanges applies and undoes a bulk change, and stops and resumes all sales.
