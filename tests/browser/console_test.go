@@ -47,8 +47,8 @@ const clusterIsHealthy = `(document.querySelector('#health').hidden ||
 	/network is slow|an fsync takes/.test(document.querySelector('#health').textContent))`
 
 // expectedNetworkErrors matches the failed requests that the console explains to the user, such as an invalid file,
-// a missing token or an outage.
-var expectedNetworkErrors = regexp.MustCompile(`status of (400|401|403|404|412|503|504) `)
+// a missing token, an objection or an outage.
+var expectedNetworkErrors = regexp.MustCompile(`status of (400|401|403|404|409|412|503|504) `)
 
 // viewModes are the color schemes and window sizes in which each page is checked. axeRules limits the accessibility
 // check to the rules whose result depends on the mode. The first mode runs all rules.

@@ -224,7 +224,7 @@ func (b *browser) checkDraw() {
 	expectPolicy(`sku.draw_seconds === 900 && sku.sale_starts_at === '2031-01-08T20:00:30.250Z'`)
 
 	// A start that has passed is kept too, so that changing the length of a running draw does not repeat the draw.
-	b.callAPI("PATCH", b.adminURL+"/v1/skus/runner-41", `{"sale_starts_at":"2020-01-08T20:00:30.250Z"}`, nil)
+	b.callAPI("PATCH", b.adminURL+"/v1/skus/runner-41"+allowPastStart, `{"sale_starts_at":"2020-01-08T20:00:30.250Z"}`, nil)
 	b.visit("/#/skus?search=runner-41", `/On sale/.test(document.querySelector('.names tbody')?.textContent) &&
 		document.querySelectorAll('.names tbody tr').length === 1`)
 	b.selectShownSKUs()

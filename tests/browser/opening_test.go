@@ -5,10 +5,7 @@ import (
 	"time"
 )
 
-const (
-	racerPath  = "/v1/skus/racer"
-	racerUnits = "7 units of 1 SKU (racer)"
-)
+const racerPath = "/v1/skus/racer"
 
 // checkWaitingBuyers mistypes the start of a draw, interrupts the draw in each way, ends it and restarts it. Each step
 // continues with the page and the SKU of the previous one.
@@ -35,7 +32,7 @@ func (b *browser) expectRacerStatus(want string) {
 func (b *browser) startRacerDraw() {
 	b.t.Helper()
 	start := b.shardTime("racer").Add(-time.Minute).Format(time.RFC3339)
-	b.callAPI("PATCH", b.adminURL+racerPath, `{"sale_starts_at":"`+start+`"}`, nil)
+	b.callAPI("PATCH", b.adminURL+racerPath+allowPastStart, `{"sale_starts_at":"`+start+`"}`, nil)
 }
 
 func (b *browser) checkMistypedStart() {
@@ -44,12 +41,12 @@ func (b *browser) checkMistypedStart() {
 	b.clickButton("Edit policy")
 	b.fill("dialog [name=sale_starts_at]", "2020-01-05T20:00")
 	b.clickButton("Save")
-	b.waitForText(racerUnits + " on sale ahead of schedule")
-	b.screenshotViewport("light-admit-buyers")
+	b.waitForObjection("start-in-past", "racer")
 	b.clickButton("Cancel")
 	b.expectRacerStatus("not_open")
 	b.clickButton("Save")
-	b.clickButton("Admit buyers")
+	b.allow("start-in-past")
+	b.clickButton("Apply change")
 	b.waitForMessage("Policy saved.")
 	b.expectRacerStatus("on_sale")
 }
@@ -58,13 +55,15 @@ func (b *browser) checkResumeWithoutDraw() {
 	b.startRacerDraw()
 	b.clickButton("Pause racer")
 	b.clickButton("Resume racer")
+	b.allow("interrupted-draw")
+	b.screenshotViewport("light-no-new-draw")
 	b.clickButton("Resume without a new draw")
 	b.waitForMessage("racer resumed.")
 	b.expectRacerStatus("on_sale")
 }
 
 func (b *browser) checkResumeAfterFailedCheck() {
-	// A failed check leaves the decision to the user.
+	// A failed check leaves the decision to the user, and the resume itself then meets the objection.
 	b.clickButton("Pause racer")
 	b.waitForMessage("racer paused.")
 	eval[any](b, `{
@@ -78,6 +77,8 @@ func (b *browser) checkResumeAfterFailedCheck() {
 	b.clickButton("Resume racer")
 	b.waitForText("could not check")
 	b.clickButton("Admit buyers")
+	b.allow("interrupted-draw")
+	b.clickButton("Apply change")
 	b.waitForMessage("racer resumed.")
 }
 
@@ -87,8 +88,8 @@ func (b *browser) checkResumeWithNewDraw() {
 	b.callAPI("PATCH", b.adminURL+racerPath, `{"sale_ends_at":"`+end+`"}`, nil)
 	b.clickButton("Pause racer")
 	b.clickButton("Resume racer")
-	b.waitForText(racerUnits + " back on sale")
-	b.checkAccessibility("the offer of a new draw")
+	b.waitForObjection("interrupted-draw", "racer")
+	b.checkViewModes("offer-of-new-draw")
 	b.clickButton("Resume with a new draw")
 	b.waitForText("Sales were not resumed")
 	b.screenshotViewport("light-new-draw")
@@ -104,8 +105,11 @@ func (b *browser) checkResumeAllWithNewDraw() {
 	b.callAPI("POST", b.adminURL+"/v1/cluster/stop-sales", "", nil)
 	b.clickButton("Resume")
 	b.clickButton("Resume all sales")
+	b.waitForText("Sales resumed, but racer is paused")
+	b.expectRacerStatus("paused")
+	b.clickButton("Continue")
 	b.clickButton("Resume with a new draw")
-	b.waitForMessage("Sales resumed, with a new draw")
+	b.waitForMessage("racer resumed, with a new draw")
 	b.expectRacerStatus("not_open")
 }
 
@@ -133,7 +137,8 @@ func (b *browser) checkStartAfterEnd() {
 	b.selectShownSKUs()
 	b.chooseFromMenu(".chosen", "Set start")
 	b.clickButton("Save")
-	b.waitForText("is in the past")
+	b.waitForText("Admit waiting buyers?") // Without its end, the sale would reopen with the past start.
+	b.clickButton("Cancel")
 	b.fill("dialog [name=at]", "2099-01-05T20:00")
 	b.clickButton("Save")
 	b.waitForText("The end time was removed.")

@@ -53,7 +53,7 @@ func (b *browser) checkReportOfDeletedSKU() {
 	b.callAPI("PUT", b.adminURL+"/v1/skus/mug", `{"on_hand":5}`, nil)
 	b.mustBuy(`{"sku":"mug","quantity":2}`)
 	b.callAPI("POST", b.adminURL+"/v1/skus/mug/pause", "", nil)
-	b.callAPI("DELETE", b.adminURL+"/v1/skus/mug", "", nil)
+	b.callAPI("DELETE", b.adminURL+"/v1/skus/mug?allow=sold-units", "", nil)
 	b.visit("/#/totals", `[...document.querySelectorAll('.totals tbody tr')].some((row) => row.innerText.match(/^mug\s+2\s/))`)
 	b.click(`.totals a[href$="/mug"]`)
 	b.waitForText("2 units sold in this period. This SKU has been deleted")

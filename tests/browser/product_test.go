@@ -46,7 +46,7 @@ func (b *browser) waitForSizes(condition string, want int) {
 func (b *browser) startTrailDraw(fromNow time.Duration) {
 	start := b.shardTime("demo").Add(fromNow).Format(time.RFC3339)
 	for _, sku := range trailSKUs {
-		b.callAPI("PATCH", b.adminURL+"/v1/skus/"+sku, `{"draw_seconds":3600,"sale_starts_at":"`+start+`"}`, nil)
+		b.callAPI("PATCH", b.adminURL+"/v1/skus/"+sku+allowPastStart, `{"draw_seconds":3600,"sale_starts_at":"`+start+`"}`, nil)
 	}
 }
 

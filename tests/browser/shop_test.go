@@ -148,7 +148,7 @@ func (s shopPage) scheduleDraw(delay time.Duration) {
 	s.changePolicy(fmt.Sprintf(`{"sale_starts_at":%q,"draw_seconds":2}`, start))
 }
 
-// changePolicy patches all sizes. Unlike a bulk change, a patch can set a start in the past.
+// changePolicy patches all sizes.
 func (s shopPage) changePolicy(patch string) {
 	s.t.Helper()
 	for _, sku := range []string{"shoe-41", "shoe-42", "shoe-43"} {
@@ -309,7 +309,7 @@ func (s shopPage) checkGoneAfterPause() {
 	s.scheduleDraw(5 * time.Second)
 	s.waitFor(`document.querySelector('#opening').hidden`) // The last turn has passed.
 	s.waitForText("Sales are paused.")
-	s.callAPI(http.MethodPost, s.adminURL+"/v1/skus/shoe-41/resume", "", nil)
+	s.callAPI(http.MethodPost, s.adminURL+"/v1/skus/shoe-41/resume?allow=interrupted-draw", "", nil)
 	s.waitForText("Sorry, size 41 is gone.")
 	if calls := eval[int](s.browser, "calls"); calls != 2 {
 		s.t.Errorf("the page has called %d times, want once for each draw and not after the pause", calls)

@@ -65,9 +65,10 @@ func (b *browser) checkSecondDrop() {
 	b.fill("dialog [name=at]", b.fieldTime(b.shardTime("demo").Add(time.Hour).Truncate(time.Minute)))
 	b.fill("dialog [name=draw_seconds]", "90")
 	b.clickButton("Save")
-	b.waitForText("3 waitlist entries of 2 SKUs (ridge-10, ridge-9) will be served ahead of all other buyers.")
+	b.waitForObjection("old-waitlist", "1 other SKU")
 	b.checkViewModes("old-waitlist")
-	b.clickButton("Schedule anyway")
+	b.allow("old-waitlist")
+	b.clickButton("Apply change")
 	b.waitForText(", for 1 min 30 s")
 	b.checkViewModes("second-drop")
 
@@ -79,7 +80,7 @@ func (b *browser) checkSecondDrop() {
 	b.waitForTexts(".hero .number, .sizes [data-label=waiting]", "20", "0 1 0 2 0")
 	started := b.shardTime("demo").Add(-time.Hour).Format(time.RFC3339)
 	for _, sku := range ridgeSKUs {
-		b.callAPI("PATCH", b.adminURL+"/v1/skus/"+sku, `{"sale_starts_at":"`+started+`"}`, nil)
+		b.callAPI("PATCH", b.adminURL+"/v1/skus/"+sku+allowPastStart, `{"sale_starts_at":"`+started+`"}`, nil)
 	}
 	b.mustBuy(`{"sku":"ridge-8","quantity":2,"buyer_id":"second"}`)
 	b.waitForTexts(".hero .number, .sale-totals:not([hidden])", "15")

@@ -12,7 +12,9 @@ import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {buyerRuleOfLimit} from './live.js';
 import {menu} from './menu.js';
 import {describeCountsSince, describeUntimedCounts, movementTimeQuestion} from './movement-time.js';
-import {confirmChange, isChecked, openingNotice} from './opening.js';
+import {canOfferNewDraw, offerNewDraw} from './new-draw.js';
+import {withAllow} from './objections.js';
+import {askOnObjection, checkChange, confirmCheck, isChecked, openingNotice, warningsOf} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {removeEndOption} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
@@ -27,10 +29,13 @@ export const single = (/** @type {{sku: string}} */ sku) => ({name: sku.sku, sel
 
 // begin sends a change, and throws if nothing was begun. It gives what tells how far the change is, until it has ended.
 // onDone receives the final result. onInterrupted is called instead if the response ends early, with the last progress, if any.
-async function begin(path, body, key, {onDone, onInterrupted}) {
-  const answer = await request('POST', `${path}?list_rejected=true`, {body, headers: {Accept: 'application/x-ndjson', ...key && {'Idempotency-Key': key}}}).catch((error) => {
-    throw new Error(error instanceof Refusal ? error.message : lostMessage(body));
+// allowed has the codes of the objections that the user has overridden. begin asks about any other objection.
+async function begin(path, body, key, {onDone, onInterrupted}, allowed = '') {
+  const headers = {Accept: 'application/x-ndjson', ...key && {'Idempotency-Key': key}};
+  const send = (allow) => request('POST', withAllow(`${path}?list_rejected=true`, allow), {body, headers}).catch((error) => {
+    throw error instanceof Refusal ? error : new Error(lostMessage(body));
   });
+  const answer = await askOnObjection(send, allowed);
   return {ended: follow(answer, onDone, onInterrupted)};
 }
 
@@ -59,7 +64,7 @@ export const pendingShards = (/** @type {number[]} */ shards) => `${shards.lengt
 // wasWarned says that the user has confirmed the server's warning before the change. earlier is the message that tell returned
 // for the first part of the same action. The result then has no undo, which would revert only its own part.
 export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, {wereSelected = false, missed = 'changed', retryUndo = null, isPause = false, wasWarned = false, earlier = ''} = {}) {
-  const warning = (wasWarned && r.total) || r.included_in_count ? null : r.warning; // The dialogs explain a count in local time.
+  const warning = wasWarned || r.included_in_count ? '' : warningsOf(r).join(' '); // The dialogs explain a count in local time.
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
   const isListed = !dispatchEvent(new CustomEvent('changed', {detail: r, cancelable: true}));
   const [was, is] = r.refused === 1 ? ['was', 'is'] : ['were', 'are'];
@@ -85,7 +90,7 @@ const RETRY_UNDO = 'Retry undo';
 export function undo(id, description, done = 'reverted') {
   const retry = () => undo(id, description, done);
   const announce = (isComplete) => dispatchEvent(new CustomEvent('undone', {detail: {id, isComplete}}));
-  const apply = () => begin('v1/bulk/undo', {id}, null, {
+  const apply = (allow) => begin('v1/bulk/undo', {id}, null, {
     onDone(result) {
       announce(!result.retryable);
       // The undo may have paused a rejected SKU, or removed its units.
@@ -95,7 +100,7 @@ export function undo(id, description, done = 'reverted') {
       announce(false);
       say('The connection was lost during the undo, so the undo may be incomplete.', true, retry, RETRY_UNDO);
     },
-  });
+  }, allow);
   return confirmUndo(id, description, apply).catch((error) => say(error.message, true));
 }
 
@@ -108,17 +113,21 @@ function knownSKUs(target) {
   return target.members?.filter(({sku}) => target.select.skus.includes(sku)) ?? target.summaries;
 }
 
-// change applies a bulk change, after a question if it admits waiting buyers.
+// change applies a bulk change, after a question if the server objects or warns.
 async function change(/** @type {{select: object}} */ target, /** @type {object} */ act, /** @type {string | Function} */ done, /** @type {string} */ key) {
-  const suffix = await confirmChange({...target.select, ...act});
-  return sendChange(target, act, suffix ? done + suffix : done, key);
+  const check = isChecked(act) ? await checkChange({...target.select, ...act}) : {};
+  if (act.paused === false && canOfferNewDraw(check)) {
+    const {allow, suffix} = await offerNewDraw(check);
+    return sendChange(target, act, done + suffix, {key, allow});
+  }
+  return sendChange(target, act, done, {key, allow: await confirmCheck(check)});
 }
 
 // reportChange returns the functions that report the result of a change.
 const reportChange = (target, act, done) => ({
   onDone(result) {
     target.onDone?.();
-    return tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused, wasWarned: isChecked(act) || act.delete, earlier: target.earlierMessage});
+    return tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused, wasWarned: isChecked(act), earlier: target.earlierMessage});
   },
   onInterrupted(progress) {
     say(act.paused ? withSalesWarning(LOST) : lostMessage(act), true, progress?.id ? () => undo(progress.id, 'The change was interrupted and may be partly applied.') : null);
@@ -128,8 +137,15 @@ const reportChange = (target, act, done) => ({
 // keyFor returns a key for a resume or a policy change, whose retry must not revert a later change by someone else.
 const keyFor = (act) => (act.paused === false || act.rules ? newKey() : null);
 
-const sendChange = (target, act, done, key = keyFor(act)) => begin('v1/bulk', {...target.select, ...act}, key, reportChange(target, act, done))
-  .catch((error) => (act.paused ? throwFailedStop(error) : Promise.reject(error)));
+async function sendChange(target, act, done, {key = keyFor(act), allow}) {
+  try {
+    return await begin('v1/bulk', {...target.select, ...act}, key, reportChange(target, act, done), allow);
+  } catch (error) {
+    // An invalid pause, such as one that matches no SKU, needs a correction and not another way to stop sales.
+    if (act.paused && error.code !== 'invalid-request') throwFailedStop(error);
+    throw error;
+  }
+}
 
 const RESTOCK_TIME = {label: 'Happened at', hint: 'When the units arrived or were lost. Leave this empty if that was just now.', question: 'Did the delivery or the loss happen'};
 
@@ -310,12 +326,9 @@ const askForTime = ({key, verb, without}, target, current) => ask({
     const stored = current?.[key];
     const at = values.at === inputTime(stored) ? stored : values.at;
     if (!at && !none) throw new Error('Enter a date and a time.');
+    if (key === 'sale_ends_at' && !none && new Date(at) < serverNow()) throw new Error(`${when(at)} is in the past. Enter a future time, or select “End now”.`);
     const draw = drawChange(values, current);
-    const hasPassed = !none && new Date(at) < serverNow();
-    const changesOnlyDraw = at === stored && 'draw_seconds' in draw.rules && !values.remove_end;
-    if (hasPassed && !changesOnlyDraw) throw new Error(`${when(at)} is in the past. Enter a future time.`);
-    // A bulk change rejects a start in the past, even if it is the stored one.
-    const rules = hasPassed ? draw.rules : {[key]: none ? null : new Date(at).toISOString(), ...draw.rules};
+    const rules = {[key]: none ? null : new Date(at).toISOString(), ...draw.rules};
     const result = none ? `updated: ${without.toLowerCase()}` : `scheduled to ${verb} ${when(at)}${draw.suffix}`;
     if (values.remove_end) return change(target, {rules: {...rules, sale_ends_at: null}}, `${result}. The end time was removed`);
     return change(target, {rules}, result);
@@ -324,10 +337,10 @@ const askForTime = ({key, verb, without}, target, current) => ask({
 
 const shipped = (target) => askWhatShipped(target, (act, done) => change(target, act, done));
 
-const remove = (target) => askToDelete(target, () => change(target, {delete: true}, 'deleted'));
+const remove = (target) => askToDelete(target, (allow) => sendChange(target, {delete: true}, 'deleted', {allow}));
 
 // setPaused pauses or resumes SKUs. Only a limit group has a dialog, so the message also mentions a running draw.
-async function setPaused(target, paused) {
+export async function setPaused(target, paused) {
   const pausesDraw = paused && !target.members && knownSKUs(target)?.some(isDrawing);
   const done = pausesDraw ? (skus) => `${skus} paused. ${PAUSE_DURING_DRAW}` : paused ? 'paused' : 'resumed';
   return (await change(target, {paused}, done)).ended;

@@ -1,52 +1,41 @@
 // @ts-check
-// The dialog that deletes SKUs. The server protects sold units only once a SKU has a reported shipment, so the dialog
-// names the others, and requires a checkbox for them.
+// The dialog that deletes SKUs. It shows the server's objections before the user confirms.
+import {objectionList} from './objections.js';
 import {ask, el, json} from './ui.js';
-
-/** @typedef {{unshipped_units?: number, unchecked?: boolean, warning?: string}} DryRun */
 
 /**
  * askToDelete opens the dialog. Pausing first is not offered for a filter whose results the pause would change.
  * @param {{name: string, select: {filter?: string}, one?: {paused: boolean}}} target
- * @param {() => Promise<unknown>} remove applies the bulk change.
+ * @param {(allow: string) => Promise<unknown>} remove applies the bulk change.
  */
 export function askToDelete(target, remove) {
   const pause = el('label.option', {hidden: Boolean(target.one?.paused || target.select.filter?.includes('paused'))},
     el('input', {name: 'pause', type: 'checkbox'}), ' Pause first, to delete SKUs that are on sale',
     el('small.note', {}, 'A SKU that still can’t be deleted stays paused.'));
-  const consent = el('input', {type: 'checkbox'});
-  const warning = el('p.notice.warning');
-  const question = el('div.sold-units', {hidden: true}, warning, el('label.option', {}, consent, ' Delete the sold units too'));
+  const objections = objectionList();
 
-  // checkSoldUnits shows the units that the deletion would discard. Consent does not carry over to other units.
-  async function checkSoldUnits() {
-    /** @type {DryRun} */
+  async function preview() {
     const dryRun = await json('POST', 'v1/bulk?dry_run=true', {body: {...target.select, delete: true}});
-    const text = dryRun.unshipped_units || dryRun.unchecked ? dryRun.warning ?? '' : '';
-    if (text !== warning.textContent) consent.checked = false;
-    warning.textContent = text;
-    question.hidden = !text;
+    objections.show(dryRun.objections);
   }
 
-  async function requireConsent(/** @type {string} */ outcome) {
-    await checkSoldUnits();
-    if (!question.hidden && !consent.checked) throw new Error(`${outcome} Select “Delete the sold units too”, or click “Cancel”.`);
-  }
-
-  checkSoldUnits().catch(() => {}); // The check before the deletion reports any error.
+  preview().catch(() => {}); // The preview before the deletion reports any error.
   ask({
     title: `Delete ${target.name}?`,
     text: 'This can’t be undone. A SKU is not deleted while it is on sale, has reserved units, or is part of a bundle.',
-    fields: [el('div', {role: 'status'}, question), pause],
+    fields: [objections.element, pause],
     send: `Delete ${target.name}`,
     danger: true,
+    // An allowed code covers all SKUs, so a new preview must show that the user has agreed to the current objections.
     async done(/** @type {{pause?: string}} */ values) {
-      await requireConsent('Nothing was deleted.');
+      await preview();
+      objections.requireAll('Nothing was deleted.');
       if (values.pause) {
         await json('POST', 'v1/bulk', {body: {...target.select, paused: true}});
-        await requireConsent('The SKUs are paused, and nothing was deleted.'); // A buyer may have paid just before the pause.
+        await preview(); // A SKU meets no objection while it is on sale.
+        objections.requireAll('The SKUs are paused, and nothing was deleted.');
       }
-      await remove();
+      await remove(objections.allow());
     },
   });
 }

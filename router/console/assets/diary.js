@@ -34,6 +34,7 @@ const done = {
 };
 
 const outcomeNote = (n) => (n.unknown ? ' (timed out, outcome unknown)' : n.replayed ? ' (replay, already applied)' : '');
+const allowedNote = (n) => (n.detail?.allow ? ` (objections overridden: ${n.detail.allow.replaceAll(',', ', ')})` : '');
 const shortfallNote = (detail) => (detail?.allow_negative ? ' (shortfall allowed)' : '');
 const shippedNote = (detail) => (detail?.shipped ? `, ${units(detail.shipped)} marked as shipped` : '');
 const movementTime = ({detail}) => (detail?.happened_at ? `Happened at ${stamp(detail.happened_at)}` : '');
@@ -86,7 +87,7 @@ const listedSKUs = (n) => (Array.isArray(n.detail?.skus) ? n.detail.skus : undef
 const skuOf = (n) => n.target.sku ?? (listedSKUs(n)?.length === 1 ? listedSKUs(n)[0] : undefined);
 
 // told says in words what a note is about, why it was done if somebody said so, and whether it surely was.
-export const told = (n) => [(done[n.operation]?.(n) ?? [n.operation.replaceAll('_', ' ')])[0], n.detail?.reason || n.detail?.reference].filter(Boolean).join(': ') + outcomeNote(n);
+export const told = (n) => [(done[n.operation]?.(n) ?? [n.operation.replaceAll('_', ' ')])[0], n.detail?.reason || n.detail?.reference].filter(Boolean).join(': ') + allowedNote(n) + outcomeNote(n);
 
 // concernsSales tells whether a note is about more than who may do what.
 export const concernsSales = (n) => !/token$|^demo$/.test(n.operation);

@@ -1,25 +1,35 @@
-// The question before a change that admits buyers who are waiting for a sale or for their turn, that makes the SKUs
-// of a limit group differ, or that schedules a start behind an old waitlist. The server decides which changes do.
+// The question before a change to which the server objects, or about which it warns: the change admits waiting buyers, makes the
+// SKUs of a limit group differ, or schedules a start behind a waitlist.
 // If the user cancels, the functions here throw an AbortError, which leaves an underlying form open.
-import {readServerTime, serverNow} from './server-clock.js';
-import {compareSizes} from './size-order.js';
-import {ask, el, field, joinWithAnd, json, newKey, units, when} from './ui.js';
+import {objectionList, objectionsOf} from './objections.js';
+import {serverNow} from './server-clock.js';
+import {ask, el, json} from './ui.js';
 
-/** @typedef {{warning?: string, interrupted_draws?: string[], divergence?: string, old_waitlist?: string}} OpeningCheck */
+/** @typedef {import('./objections.js').Objection} Objection */
+/** @typedef {{objections?: Objection[], warning?: string, interrupted_draws?: string[], divergence?: string, old_waitlist?: string}} Check */
+/** @typedef {{skus?: string[], paused?: boolean, rules?: Record<string, any>}} Change */
 
-// Waiting pages need some time to ask for their new turns.
-const DEFAULT_MINUTES_UNTIL_NEW_DRAW = 2;
-const MAX_MINUTES_UNTIL_NEW_DRAW = 24 * 60;
-const MAX_NAMED_SKUS = 100;
+const SCHEDULE_FIELDS = ['sale_starts_at', 'draw_seconds', 'sale_ends_at'];
+
+// onlyClosesSale reports whether rules end a sale or set a future start, and do nothing else that needs a question.
+function onlyClosesSale(/** @type {Record<string, any>} */ rules) {
+  const ends = Date.parse(rules.sale_ends_at) <= serverNow();
+  const postpones = Date.parse(rules.sale_starts_at) > serverNow() && rules.draw_seconds !== null;
+  return (ends || postpones) && Object.keys(rules).every((name) => SCHEDULE_FIELDS.includes(name));
+}
+
+// isChecked reports whether the warnings of a change appear before the change, and not in its result. Closing a sale can be
+// urgent, so it does not wait for a check.
+export const isChecked = (/** @type {Change} */ {paused, rules}) => paused === false || (Boolean(rules) && !onlyClosesSale(rules));
 
 /**
- * readCheck returns the server's check. A failed check becomes a warning, so that the user can still decide.
- * @param {Promise<OpeningCheck>} response
- * @returns {Promise<OpeningCheck>}
+ * checkChange returns the server's check of a bulk request. A failed check becomes a warning, so that the user can still decide.
+ * @param {Change} change
+ * @returns {Promise<Check>}
  */
-async function readCheck(response) {
+export async function checkChange(change) {
   try {
-    return await response;
+    return await json('POST', 'v1/bulk/check', {body: change});
   } catch (error) {
     const status = error.problem?.status;
     // The change itself reports an invalid field.
@@ -30,9 +40,10 @@ async function readCheck(response) {
 }
 
 /**
- * awaitChoice opens a dialog, and returns the suffix for the success message, which the dialog passes to resolve.
- * @param {(resolve: (suffix: string) => void) => HTMLDialogElement} open
- * @returns {Promise<string>}
+ * awaitChoice opens a dialog, and returns the value that the dialog passes to resolve.
+ * @template T
+ * @param {(resolve: (choice: T) => void) => HTMLDialogElement} open
+ * @returns {Promise<T>}
  */
 export function awaitChoice(open) {
   return new Promise((resolve, reject) => {
@@ -42,83 +53,68 @@ export function awaitChoice(open) {
 
 export const openingNotice = (/** @type {string} */ warning) => el('p.notice.warning', {}, warning);
 
-// questionFor returns the title and the button for the most serious warning of a check.
-function questionFor(/** @type {OpeningCheck} */ {warning, divergence}) {
+/**
+ * warningsOf returns the warnings of a preview or a result, apart from those that repeat one of its objections.
+ * @param {Check} check
+ * @returns {string[]}
+ */
+export function warningsOf({objections = [], warning, divergence, old_waitlist: oldWaitlist}) {
+  const objects = (/** @type {string} */ wanted) => objections.some(({code}) => code === wanted);
+  return [
+    objects('start-in-past') || objects('interrupted-draw') ? '' : warning,
+    divergence,
+    objects('old-waitlist') ? '' : oldWaitlist,
+  ].filter(Boolean);
+}
+
+// questionFor returns the title and the button for the most serious part of a check.
+function questionFor(/** @type {Check} */ {objections, warning, divergence}) {
+  if (objections?.length) return {title: 'Apply this change anyway?', send: 'Apply change', danger: true};
   if (warning) return {title: 'Admit waiting buyers?', send: 'Admit buyers', danger: true};
   if (divergence) return {title: 'Let the SKUs of a limit group differ?', send: 'Change anyway'};
   return {title: 'Serve the old waitlist first?', send: 'Schedule anyway'};
 }
 
-// confirmWarnings asks whether to continue, if there are any warnings.
-async function confirmWarnings(/** @type {OpeningCheck} */ check) {
-  const warnings = [check.warning, check.divergence, check.old_waitlist].filter(Boolean);
-  if (warnings.length === 0) return;
-  await awaitChoice((resolve) => ask({...questionFor(check), fields: warnings.map(openingNotice), done: () => resolve('')}));
-}
-
-// checkNewDraw returns the server's check of a new draw.
-function checkNewDraw(/** @type {string[]} */ skus) {
-  const start = new Date(serverNow() + 60_000 * DEFAULT_MINUTES_UNTIL_NEW_DRAW).toISOString();
-  return readCheck(json('POST', 'v1/bulk/check', {body: {skus, rules: {sale_starts_at: start}}}));
-}
-
-// scheduleNewDraw gives SKUs one new start, and returns it. It throws unless the start is in effect for all of them.
-async function scheduleNewDraw(/** @type {string[]} */ skus, /** @type {number} */ minutes) {
-  const start = new Date(await readServerTime() + 60_000 * minutes).toISOString();
-  const body = {skus, rules: {sale_starts_at: start}};
-  const result = await json('POST', 'v1/bulk', {body, headers: {'Idempotency-Key': newKey()}});
-  if (result.refused > 0) {
-    const reasons = result.reasons.map(({sku, detail}) => `${sku}: ${detail}`).join(' ');
-    throw new Error(`Sales were not resumed, because ${units(result.refused, 'SKU')} could not get a new draw. ${reasons}`);
-  }
-  if (result.pending_shards) throw new Error('Sales were not resumed, because the new draw is not yet in effect everywhere. Try again.');
-  return start;
-}
-
-// offerNewDraw asks how to resume, and schedules a new draw if the user wants one.
-async function offerNewDraw(/** @type {OpeningCheck} */ {warning, interrupted_draws: skus}) {
-  const {divergence, old_waitlist: oldWaitlist} = await checkNewDraw(skus);
-  const delay = {name: 'minutes', type: 'number', required: true, min: 1, max: MAX_MINUTES_UNTIL_NEW_DRAW, value: DEFAULT_MINUTES_UNTIL_NEW_DRAW};
-  return awaitChoice((resolve) => ask({
-    title: 'Resume with a new draw?',
-    fields: [
-      openingNotice(warning),
-      divergence ? openingNotice(divergence.replace('This change', 'A new draw')) : null,
-      oldWaitlist ? openingNotice(oldWaitlist) : null,
-      skus.length > 1 && skus.length <= MAX_NAMED_SKUS ? el('p.note', {}, `The new draw applies to ${joinWithAnd(skus.toSorted(compareSizes))}.`) : null,
-      field('Minutes until the new draw starts', delay, 'Every buyer gets a new turn. Existing reservations are kept.'),
-    ],
-    send: 'Resume with a new draw',
-    async done({minutes}) {
-      const start = await scheduleNewDraw(skus, Number(minutes));
-      resolve(`, with a new draw that starts ${when(start)}`);
+/**
+ * confirmCheck asks whether to continue, if a check has objections or warnings.
+ * @param {Check} check
+ * @returns {Promise<string>} the value of the parameter "allow".
+ */
+export async function confirmCheck(check) {
+  const warnings = warningsOf(check);
+  if (warnings.length === 0 && !check.objections?.length) return '';
+  const objections = objectionList();
+  objections.show(check.objections);
+  return await awaitChoice((resolve) => ask({
+    ...questionFor(check),
+    fields: [objections.element, ...warnings.map(openingNotice)],
+    done() {
+      objections.requireAll();
+      resolve(objections.allow());
     },
-    alternative: {label: 'Resume without a new draw', choose: () => resolve('')},
   }));
 }
 
-// confirmCheck asks the question that a check needs. It returns the end of the change's success message.
-async function confirmCheck(/** @type {Promise<OpeningCheck>} */ response, /** @type {boolean} */ resumes) {
-  const check = await readCheck(response);
-  if (resumes && check.interrupted_draws) return offerNewDraw(check);
-  await confirmWarnings(check);
-  return '';
+/**
+ * askOnObjection sends a request. If the server objects, it asks the user, and sends the request again.
+ * @template T
+ * @param {(allow: string) => Promise<T>} send
+ * @param {string} allow has the codes that the user has already allowed.
+ * @returns {Promise<T>}
+ */
+export async function askOnObjection(send, allow = '') {
+  try {
+    return await send(allow);
+  } catch (error) {
+    const objections = objectionsOf(error);
+    if (objections.length === 0) throw error;
+    const added = await confirmCheck({objections});
+    return askOnObjection(send, allow ? `${allow},${added}` : added);
+  }
 }
-
-// isChecked reports whether confirmChange shows the warnings of a change, so that its result need not repeat them.
-export const isChecked = (/** @type {{paused?: boolean, rules?: object}} */ change) => change.paused === false || Boolean(change.rules);
-
-// confirmChange must precede a change, which has the form of a bulk request. It returns the end of the success message.
-export async function confirmChange(/** @type {{paused?: boolean, rules?: object}} */ change) {
-  if (!isChecked(change)) return '';
-  return await confirmCheck(json('POST', 'v1/bulk/check', {body: change}), change.paused === false);
-}
-
-// confirmResumingAllSales is confirmChange for the end of a stop of all sales.
-export const confirmResumingAllSales = () => confirmCheck(json('GET', 'v1/cluster/resume-sales/check'), true);
 
 // confirmImport must precede an import. It gets the summary of the dry run.
 export function confirmImport(/** @type {{warnings?: {code: string, detail: string}[]}} */ {warnings = []}) {
   const detailOf = (/** @type {string} */ wanted) => warnings.find(({code}) => code === wanted)?.detail;
-  return confirmWarnings({warning: detailOf('admits-waiting-buyers'), divergence: detailOf('limit-group-diverges'), old_waitlist: detailOf('old-waitlist')});
+  return confirmCheck({warning: detailOf('admits-waiting-buyers'), divergence: detailOf('limit-group-diverges'), old_waitlist: detailOf('old-waitlist')});
 }

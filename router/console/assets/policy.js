@@ -73,7 +73,8 @@ function parseInput(/** @type {PolicyField} */ {kind}, /** @type {string} */ tex
   return kind === 'choice' || kind === 'group' ? text : Number(text);
 }
 
-// policyPatch converts the values of policyInputs to a merge patch. An empty input resets its field.
+// policyPatch converts the values of policyInputs to a merge patch of the edited fields. An empty input resets its field.
 export function policyPatch(/** @type {SKU} */ sku, /** @type {Record<string, string>} */ values) {
-  return Object.fromEntries(fieldsOf(sku).map((f) => [f.name, parseInput(f, values[f.name]?.trim() ?? '', sku[f.name])]));
+  const fields = fieldsOf(sku).map((f) => [f.name, parseInput(f, values[f.name]?.trim() ?? '', sku[f.name])]);
+  return Object.fromEntries(fields.filter(([name, value]) => (value || null) !== (sku[name] || null)));
 }

@@ -6,7 +6,8 @@ import {bucketsPanel, placeBuckets} from './buckets.js';
 import {release} from './find.js';
 import {groupSaleLink} from './limit-group.js';
 import {entryCount, nextDropButtons} from './next-drop.js';
-import {confirmChange} from './opening.js';
+import {withAllow} from './objections.js';
+import {askOnObjection, checkChange, confirmCheck, isChecked} from './opening.js';
 import {policyInputs, policyPatch, policyRows} from './policy.js';
 import {preorders} from './preorders.js';
 import {serverNow} from './server-clock.js';
@@ -102,12 +103,14 @@ function rules(name, sku) {
     fields: [el('div.pairs', {}, ...policyInputs(sku), field('Product name', {name: 'name', maxLength: 200, value: named}))],
     done: async (values) => {
       const body = policyPatch(sku, values);
-      await confirmChange({skus: [name], rules: body});
+      const hasCheck = isChecked({rules: body});
+      const allowed = hasCheck ? await confirmCheck(await checkChange({skus: [name], rules: body})) : '';
       if (values.name !== named) body.metadata = {name: values.name.trim() || null};
       const change = JSON.stringify(body);
       if (!keys.has(change)) keys.set(change, newKey());
       const headers = {'If-Match': `"${sku.version}"`, 'Idempotency-Key': keys.get(change)};
-      await json('PATCH', skuPath(name), {headers, body}).catch((error) => {
+      const send = (allow) => json('PATCH', withAllow(skuPath(name), allow), {headers, body});
+      const {warning} = await askOnObjection(send, allowed).catch((error) => {
         // The cluster would replay a rejection, even after its cause has gone.
         if (error.problem?.status === 409) keys.delete(change);
         if (error.code !== 'precondition-failed') throw error;
@@ -115,7 +118,8 @@ function rules(name, sku) {
         if (error.followsTimeout) throw new Error('The request timed out, and the SKU has changed since. Click “Cancel”, and check whether the policy was saved.');
         throw new Error('Nothing was saved, because the SKU has changed since you opened this dialog. Click “Cancel”, and edit the policy again.');
       });
-      say('Policy saved.');
+      if (warning && !hasCheck) say(`Policy saved. ${warning}`, true);
+      else say('Policy saved.');
       dispatchEvent(new Event('changed'));
     },
   };

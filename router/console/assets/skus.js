@@ -9,6 +9,8 @@ import {findGroup, groupNotice, matchesSearch} from './limit-group.js';
 import {inSizeOrder} from './size-order.js';
 import {buyerRuleOfLimit, live} from './live.js';
 import {menu} from './menu.js';
+import {withAllow} from './objections.js';
+import {askOnObjection} from './opening.js';
 import {LONG_TIMEOUT, pageReader, pauseAfter} from './page-reads.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {stopButton} from './sales.js';
@@ -143,7 +145,8 @@ function create() {
       if (opens && new Date(opens) < serverNow()) throw new Error(`${when(opens)} is in the past. Enter a future time, or leave the start empty.`);
       if (opens) body.sale_starts_at = new Date(opens).toISOString();
       if (draw_seconds) body.draw_seconds = Number(draw_seconds);
-      await json('PUT', skuPath(sku), {headers: {'If-None-Match': '*', 'Idempotency-Key': newKey()}, body});
+      const headers = {'If-None-Match': '*', 'Idempotency-Key': newKey()};
+      await askOnObjection((allow) => json('PUT', withAllow(skuPath(sku), allow), {headers, body}));
       location.hash = skuLink(sku);
     },
   });

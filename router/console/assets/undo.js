@@ -1,6 +1,7 @@
 // The dialog that shows what an undo would do, and asks for confirmation.
 import {live} from './live.js';
-import {openingNotice} from './opening.js';
+import {objectionList} from './objections.js';
+import {openingNotice, warningsOf} from './opening.js';
 import {READY_PREORDERS_ADVICE, shortfallNotice} from './shortfall.js';
 import {ask, count, el, json, units} from './ui.js';
 
@@ -8,25 +9,30 @@ const MAX_LISTED_EXAMPLES = 5;
 const MAX_LISTED_REJECTIONS = 100;
 
 // confirmUndo previews the undo of a bulk change or an import, and calls apply if the user confirms it. description
-// names the change.
+// names the change. apply gets the value of the parameter "allow".
 export async function confirmUndo(id, description, apply) {
   const preview = await json('POST', 'v1/bulk/undo?dry_run=true&list_rejected=true', {body: {id}});
   if (document.querySelector('dialog[open]')) return; // The user clicked twice, or has moved on.
+  const objections = objectionList();
+  objections.show(preview.objections);
   ask({
     title: 'Undo this change?',
     text: description,
     fields: [
       el('p', {}, describeEffect(preview)),
-      ...saleNotices(preview),
-      preview.divergence ? openingNotice(preview.divergence) : null,
-      preview.old_waitlist ? openingNotice(preview.old_waitlist) : null,
+      saleNotice(preview),
+      objections.element,
+      ...warningsOf(preview).map(openingNotice),
       shortfallNotice(preview),
       preorderNotice(preview),
       rejectionNotice(preview),
     ],
     send: 'Undo change',
     danger: Boolean(preview.warning) || preview.goes_on_sale.skus > 0 || preview.deleted > 0 || preview.shortfall > 0,
-    done: apply,
+    done() {
+      objections.requireAll();
+      return apply(objections.allow());
+    },
   });
 }
 
@@ -39,10 +45,10 @@ function describeEffect({changed, same, deleted = 0}) {
   return sentences.filter(Boolean).join(' ') || 'No SKU can be reverted.';
 }
 
-// saleNotices omits "Nothing will go on sale" if the undo admits waiting buyers to units that are already on sale, or later.
-function saleNotices(/** @type {{goes_on_sale: {skus: number}, warning?: string}} */ {goes_on_sale: onSale, warning}) {
-  if (!warning) return [onSaleNotice(onSale)];
-  return [onSale.skus > 0 ? onSaleNotice(onSale, false) : null, openingNotice(warning)];
+// saleNotice omits "Nothing will go on sale" if the undo admits waiting buyers to units that are already on sale, or later.
+function saleNotice(/** @type {{goes_on_sale: {skus: number}, warning?: string}} */ {goes_on_sale: onSale, warning}) {
+  if (!warning) return onSaleNotice(onSale);
+  return onSale.skus > 0 ? onSaleNotice(onSale, false) : null;
 }
 
 // onSaleNotice lists the units that go on sale. countsSKUs is false next to a warning, which also counts sold-out SKUs.
