@@ -222,7 +222,7 @@ func checkRestoreWithoutBackupTime(t *testing.T, db *postgres) {
 }
 
 func checkDeletedSKUs(t *testing.T, db *postgres) {
-	db.exec(t, "postgres", `CREATE DATABASE catalog ENCODING 'LATIN1' TEMPLATE template0 LOCALE 'C'`)
+	db.createLatin1Tables(t, "catalog")
 	w := openTables(t, db.urlFor("postgres", "catalog"), &fakeCluster{skus: []string{"KOŁO", "back", "late"}})
 	const deleted = `SELECT sku FROM stockade_skus WHERE deleted_at IS NOT NULL`
 	for _, sku := range []string{"KOŁO", "back", "late", "gone", "omitted"} {

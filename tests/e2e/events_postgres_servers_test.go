@@ -34,9 +34,46 @@ func checkTablesOfAnotherCluster(t *testing.T, db *postgres) {
 	}
 }
 
-// checkLatin1Database writes names that the encoding of the database cannot represent.
+// checkOwnSchema checks that the exporter uses no table of a later schema in its search_path.
+func checkOwnSchema(t *testing.T, db *postgres) {
+	db.exec(t, "postgres", `CREATE DATABASE shared`)
+	db.exec(t, "shared", `CREATE SCHEMA "Staging"`)
+	production := openTables(t, db.urlFor("postgres", "shared"), new(fakeCluster))
+	production.write(cursorAt(1, 1), saleEvent("real", 1000))
+	staging := openTables(t, db.urlFor("postgres", "shared")+"&search_path=%22Staging%22,public", new(fakeCluster))
+	staging.write(cursorAt(2, 1), saleEvent("first test", 1000), saleEvent("second test", 1000))
+	production.expect("in production", salesQuery, "sold 3")
+	staging.expect("in staging", salesQuery, "sold 6")
+}
+
+// checkLossyEncoding checks that the exporter creates no tables in a database that cannot store all text.
+func checkLossyEncoding(t *testing.T, db *postgres) {
+	db.exec(t, "postgres", `CREATE DATABASE lossy ENCODING 'LATIN1' TEMPLATE template0 LOCALE 'C'`)
+	sink := exporter.Postgres{URL: db.urlFor("postgres", "lossy"), Timeout: clitest.Timeout, Cluster: new(fakeCluster)}
+	defer sink.Close()
+	if _, err := sink.Open(t.Context()); err == nil || !strings.Contains(err.Error(), "ENCODING 'UTF8'") {
+		t.Errorf("Open returned %v, want an error that asks for a database in UTF-8", err)
+	}
+	if tables := queryValue[int](t, sink.URL, `SELECT count(*) FROM pg_tables WHERE schemaname = 'public'`); tables != 0 {
+		t.Errorf("the database has %d tables, want none", tables)
+	}
+}
+
+// createLatin1Tables creates a database with the required tables, as releases up to 53c7f3d8 did in any encoding.
+func (p *postgres) createLatin1Tables(t *testing.T, database string) {
+	p.exec(t, "postgres", `CREATE DATABASE `+database+` ENCODING 'LATIN1' TEMPLATE template0 LOCALE 'C'`)
+	p.exec(t, database, `
+		CREATE TABLE stockade_reservations (id text PRIMARY KEY, status text NOT NULL, buyer_id text NOT NULL, reference text NOT NULL,
+		  created_at timestamptz NOT NULL, expires_at timestamptz NOT NULL, ended_at timestamptz);
+		CREATE TABLE stockade_lines (reservation text, sku text, quantity bigint NOT NULL, PRIMARY KEY (reservation, sku));
+		CREATE TABLE stockade_skus (sku text PRIMARY KEY, on_hand bigint NOT NULL, safety_stock bigint NOT NULL, paused boolean NOT NULL,
+		  version bigint NOT NULL, policy jsonb NOT NULL, created_at timestamptz NOT NULL, updated_at timestamptz NOT NULL);
+		CREATE TABLE stockade_position (one boolean PRIMARY KEY DEFAULT true CHECK (one), cursor text NOT NULL)`)
+}
+
+// checkLatin1Database writes names that the encoding of existing tables cannot represent.
 func checkLatin1Database(t *testing.T, db *postgres) {
-	db.exec(t, "postgres", `CREATE DATABASE old ENCODING 'LATIN1' TEMPLATE template0 LOCALE 'C'`)
+	db.createLatin1Tables(t, "old")
 	s := openSink(t, db.urlFor("postgres", "old"))
 	if err := writeReservationEvent(s, "Łukasz Gänger"); err != nil {
 		t.Fatal(err)

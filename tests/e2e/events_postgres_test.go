@@ -87,6 +87,8 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 	t.Run("deleted SKUs", func(t *testing.T) { checkDeletedSKUs(t, db) })
 	t.Run("tables of an earlier release", func(t *testing.T) { checkTablesOfEarlierRelease(t, db) })
 	t.Run("tables of another cluster", func(t *testing.T) { checkTablesOfAnotherCluster(t, db) })
+	t.Run("a later schema", func(t *testing.T) { checkOwnSchema(t, db) })
+	t.Run("a new database in LATIN1", func(t *testing.T) { checkLossyEncoding(t, db) })
 	t.Run("LATIN1", func(t *testing.T) { checkLatin1Database(t, db) })
 	t.Run("a role that cannot create tables", func(t *testing.T) { checkRestrictedRole(t, db) })
 	t.Run("movements", func(t *testing.T) { checkMovementRows(t, db) })

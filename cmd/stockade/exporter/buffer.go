@@ -57,8 +57,8 @@ type eventBatch struct {
 }
 
 // collectBatch returns a batch that starts with first, which the caller has received from b.events, and continues
-// with the waiting events.
-func (b *eventBuffer) collectBatch(first *api.Event) (batch eventBatch) {
+// with the waiting events, up to maxEvents.
+func (b *eventBuffer) collectBatch(first *api.Event, maxEvents int) (batch eventBatch) {
 	var bytes int64
 	for batch.last = *first; ; batch.last = <-b.events {
 		bytes += estimateBytes(&batch.last)
@@ -67,7 +67,7 @@ func (b *eventBuffer) collectBatch(first *api.Event) (batch eventBatch) {
 		} else {
 			batch.events = append(batch.events, batch.last)
 		}
-		if len(batch.events) == maxBatchEvents || len(b.events) == 0 {
+		if len(batch.events) == maxEvents || len(b.events) == 0 {
 			break
 		}
 	}

@@ -34,7 +34,7 @@ func TestBatchesAreBounded(t *testing.T) {
 			for range 3 {
 				synctest.Wait()
 				first := <-buffer.events
-				if batch := buffer.collectBatch(&first).events; len(batch) != wantEvents {
+				if batch := buffer.collectBatch(&first, maxBatchEvents).events; len(batch) != wantEvents {
 					t.Errorf("with %d lines per event, a batch has %d events, want %d", lines, len(batch), wantEvents)
 				}
 			}

@@ -45,6 +45,11 @@ type backgroundSink interface {
 	status() deliveryStatus
 }
 
+// limitedSink is a Sink that can need smaller batches than maxBatchEvents.
+type limitedSink interface {
+	maxEventsPerWrite() int
+}
+
 // deliveryStatus describes the work of a backgroundSink.
 type deliveryStatus struct {
 	delivered, abandoned int64     // The events since the process started.
@@ -224,7 +229,7 @@ func (w *Exporter) exportEvents(ctx context.Context, after string) (written stri
 			if written == "" {
 				w.Log.Info("exporting events", "after", after)
 			}
-			batch = buffer.collectBatch(&e)
+			batch = buffer.collectBatch(&e, w.maxEventsPerWrite())
 		case <-running.Done():
 			return written, context.Cause(running)
 		}
@@ -237,4 +242,11 @@ func (w *Exporter) exportEvents(ctx context.Context, after string) (written stri
 		w.lag.endWrite(&batch)
 		w.metrics.deliveredEvents.Add(int64(result.Delivered))
 	}
+}
+
+func (w *Exporter) maxEventsPerWrite() int {
+	if limited, ok := w.Sink.(limitedSink); ok {
+		return limited.maxEventsPerWrite()
+	}
+	return maxBatchEvents
 }

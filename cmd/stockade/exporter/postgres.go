@@ -43,6 +43,8 @@ type Postgres struct {
 	optional optionalSchema
 	delays   map[string]*schemaDelay // By table. The delays outlive the connections.
 
+	batchLimit batchLimit // It also outlives the connections.
+
 	charset *charmap.Charmap // The database's encoding, or nil if it is not in charsets.
 	cursor  string           // The cursor in stockade_position.
 	// snapshotSKUs contains the SKUs that this process has seen in the current snapshot. It is nil between snapshots.
@@ -236,6 +238,7 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 		return Result{}, err
 	}
 	p.cursor = after
+	p.batchLimit.recordSuccess(delivered, after)
 	return Result{Delivered: delivered}, nil
 }
 
@@ -270,6 +273,7 @@ func (p *Postgres) commit(ctx context.Context, batch *pgx.Batch, events []api.Ev
 		return tx.SendBatch(ctx, batch).Close()
 	})
 	if err != nil {
+		p.batchLimit.recordFailure(len(events), err)
 		return fmt.Errorf("write to tables: %w", err)
 	}
 	return nil
@@ -329,8 +333,9 @@ func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reser
 	}
 }
 
-// charsets maps the PostgreSQL names of common single-byte encodings to their character sets. With any other
-// encoding, an unsupported character causes an error from the server.
+// charsets maps the PostgreSQL names of common single-byte encodings to their character sets. Only tables that were
+// created up to release 53c7f3d8 can have such an encoding. With any other encoding, an unsupported character causes an
+// error from the server.
 var charsets = map[string]*charmap.Charmap{
 	"LATIN1": charmap.ISO8859_1, "LATIN2": charmap.ISO8859_2, "LATIN9": charmap.ISO8859_15,
 	"WIN1250": charmap.Windows1250, "WIN1251": charmap.Windows1251, "WIN1252": charmap.Windows1252,
@@ -367,8 +372,8 @@ func (p *Postgres) escapeSKUs(d *api.EventData) {
 // escapedCharPattern matches a code point that escapeSKUs has written.
 var escapedCharPattern = regexp.MustCompile(`<U\+[0-9A-F]{4,6}>`)
 
-// unescapeSKU reverses escapeSKUs.
-func unescapeSKU(sku string) string {
+// UnescapeSKU returns the name of a SKU that is stored in a database with a single-byte encoding. It reverses escapeSKUs.
+func UnescapeSKU(sku string) string {
 	return escapedCharPattern.ReplaceAllStringFunc(sku, func(escaped string) string {
 		var char rune
 		_, _ = fmt.Sscanf(escaped, "<%U>", &char) // The pattern has validated the text.

@@ -28,6 +28,7 @@ const (
 	codeInsufficientPrivilege = "42501"
 	codeLockNotAvailable      = "55P03"
 	codeQueryCanceled         = "57014"
+	codeTransactionTimeout    = "25P04"
 )
 
 const (
@@ -41,7 +42,7 @@ LOCK TABLE %s IN SHARE UPDATE EXCLUSIVE MODE;`
 
 	selectLockHoldersSQL = `
 SELECT coalesce(array_agg(virtualtransaction), '{}') FROM pg_locks
-WHERE relation = to_regclass($1) AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
+WHERE relation = ` + ownTableSQL + ` AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
   AND granted AND pid IS DISTINCT FROM pg_backend_pid()`
 )
 

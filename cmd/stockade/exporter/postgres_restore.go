@@ -20,7 +20,7 @@ import (
 // the states that were read, which is harmless, because each event is compared with the stored order.
 
 const (
-	// correctionBatchOrders is the number of orders that one transaction corrects.
+	// correctionBatchOrders is the maximum number of orders that one transaction corrects.
 	correctionBatchOrders = 500
 	// scanTimeoutFactor extends Postgres.Timeout for the query that scans all reservations.
 	scanTimeoutFactor = 10
@@ -77,7 +77,7 @@ func (p *Postgres) correctAfterRestore(ctx context.Context) error {
 		return fmt.Errorf("list the orders that changed after the backup: %w", err)
 	}
 	p.Log.Info("the cluster was restored from a backup; correcting the tables", "backup_at", backupAt.Time(), "orders", len(changed))
-	for orders := range slices.Chunk(changed, correctionBatchOrders) {
+	for orders := range slices.Chunk(changed, p.ordersPerCorrection()) {
 		if err := p.correctOrders(ctx, orders, returnWindow); err != nil {
 			return fmt.Errorf("correct the tables after a restore: %w", err)
 		}

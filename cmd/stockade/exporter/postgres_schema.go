@@ -46,15 +46,18 @@ type optionalPart struct {
 }
 
 const (
+	// ownTableSQL finds the table $1 in the exporter's own schema. A later schema of the search_path can have the table of
+	// another cluster. The search_path itself stays unchanged, because the triggers of users may need it.
+	ownTableSQL = `to_regclass(quote_ident(current_schema()) || '.' || $1::text)`
 	// canInsertSQL returns whether a table exists and the role may insert into it.
-	canInsertSQL = `SELECT coalesce(has_table_privilege(to_regclass($1), 'INSERT'), false)`
+	canInsertSQL = `SELECT coalesce(has_table_privilege(` + ownTableSQL + `, 'INSERT'), false)`
 	// canUseColumnsSQL returns whether a table has all listed columns, and the role may read and write them.
 	canUseColumnsSQL = `
 SELECT count(*) = cardinality($2::text[]) FROM pg_attribute
-WHERE attrelid = to_regclass($1) AND attname = ANY($2::text[]) AND has_column_privilege(attrelid, attnum, 'SELECT')
+WHERE attrelid = ` + ownTableSQL + ` AND attname = ANY($2::text[]) AND has_column_privilege(attrelid, attnum, 'SELECT')
   AND has_column_privilege(attrelid, attnum, 'INSERT') AND has_column_privilege(attrelid, attnum, 'UPDATE')`
 	// ownsTableSQL returns whether a table exists and the role may alter it.
-	ownsTableSQL = `SELECT EXISTS (SELECT FROM pg_class WHERE oid = to_regclass($1) AND pg_has_role(relowner, 'USAGE'))`
+	ownsTableSQL = `SELECT EXISTS (SELECT FROM pg_class WHERE oid = ` + ownTableSQL + ` AND pg_has_role(relowner, 'USAGE'))`
 
 	addLineTotalsSQL = `
 ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS shipped bigint NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS returned bigint NOT NULL DEFAULT 0`
@@ -105,6 +108,9 @@ func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool
 		return false, fmt.Errorf("check for tables: %w", err)
 	}
 	if !existed {
+		if err := checkEncoding(tx.Conn()); err != nil {
+			return false, err
+		}
 		if _, err := tx.Exec(ctx, createRequiredTablesSQL); err != nil {
 			return false, fmt.Errorf("create tables: %w", err)
 		}
@@ -123,6 +129,16 @@ func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool
 	}
 	maps.DeleteFunc(p.delays, func(table string, _ *schemaDelay) bool { return !isDelayed[table] })
 	return true, nil
+}
+
+// checkEncoding returns an error unless the database can store all text. SQL_ASCII stores the bytes of UTF-8 unchanged.
+func checkEncoding(conn *pgx.Conn) error {
+	encoding := conn.PgConn().ParameterStatus("server_encoding")
+	if encoding == "UTF8" || encoding == "SQL_ASCII" {
+		return nil
+	}
+	return fmt.Errorf("cannot create the tables, because the database's encoding %s cannot store every SKU and buyer ID: "+
+		"run CREATE DATABASE NAME ENCODING 'UTF8' TEMPLATE template0, and name that database in --to", encoding)
 }
 
 func (p *Postgres) optionalParts() []optionalPart {

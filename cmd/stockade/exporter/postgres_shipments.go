@@ -91,7 +91,7 @@ func (p *Postgres) rereadShippedOrders(ctx context.Context, shipped cutoffs, eve
 		}
 		delete(stored, id)
 	}
-	for ids := range slices.Chunk(slices.Sorted(maps.Keys(stored)), correctionBatchOrders) {
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(stored)), p.ordersPerCorrection()) {
 		updates, err := p.readShipments(ctx, ids, stored)
 		if err != nil {
 			return nil, err

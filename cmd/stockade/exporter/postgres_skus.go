@@ -114,7 +114,7 @@ func (p *Postgres) findOmittedSKUs(ctx context.Context, events []api.Event, afte
 	err = concurrent.ForEach(ctx, maxConcurrentReads, len(unseen), func(ctx context.Context, i int) (err error) {
 		sku := unseen[i]
 		if p.charset != nil {
-			sku = unescapeSKU(sku)
+			sku = UnescapeSKU(sku)
 		}
 		isDeleted[i], err = p.Cluster.LacksSKU(ctx, sku)
 		return err

@@ -73,6 +73,7 @@ func (c *collector) addOrderItem(origin Origin, item *OrderItem) error {
 		c.isShopList[origin.File] = true
 	}
 	r := &item.Reservation
+	c.backup.useRealSKUs(r)
 	if r.Status != "" && r.Status != api.StatusConfirmed {
 		return fmt.Errorf(`the order has the status %.20q: list only confirmed orders, and put canceled units in "returned"`, r.Status)
 	}
@@ -102,7 +103,8 @@ func (c *collector) addStockChangeItem(origin Origin, item *StockChangeItem) err
 		return err
 	}
 	change := StockChange{
-		Origin: origin, ID: item.ID, Kind: Kind(item.Change), At: item.At, SKU: item.SKU, Units: item.Units, Reference: item.Reference,
+		Origin: origin, ID: item.ID, Kind: Kind(item.Change), At: item.At,
+		SKU: c.backup.realSKU(item.SKU), Units: item.Units, Reference: item.Reference,
 	}
 	if err := change.validate(); err != nil {
 		return err
@@ -135,7 +137,7 @@ func (c *collector) addTotalItem(origin Origin, item *TotalItem) error {
 	if item.OnHand == nil {
 		return errors.New(`"on_hand" must be an integer`)
 	}
-	total := statedTotal{Total: Total{Origin: origin, SKU: item.SKU, OnHand: *item.OnHand}, position: afterAllEvents}
+	total := statedTotal{Total: Total{Origin: origin, SKU: c.backup.realSKU(item.SKU), OnHand: *item.OnHand}, position: afterAllEvents}
 	id, ok := parseEventID(item.AsOf)
 	if !ok && item.AsOf != "" {
 		return errors.New(`"as_of" is not the ID of an event: omit it in your own list`)
