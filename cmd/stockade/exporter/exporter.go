@@ -92,13 +92,15 @@ type Exporter struct {
 	// InitialCursor is the cursor at which an empty destination starts. Any other destination may move to the cluster
 	// that issued this cursor.
 	InitialCursor string
-	// Cluster reports whether a restore explains a position of another cluster. It is nil if the Sink checks that itself.
-	Cluster Cluster
-	Log     *slog.Logger
+	// DeliversOrders is true if the destination receives the events of orders. An empty destination then needs an
+	// InitialCursor, unless the cluster retains no such event.
+	DeliversOrders bool
+	Log            *slog.Logger
 
-	metrics metrics
-	lag     lagTracker
-	lastGap string // The recovery cursor of the last gap.
+	metrics       metrics
+	lag           lagTracker
+	lastGap       string // The recovery cursor of the last gap.
+	skippedOrders error  // The waitError of findStart. It is kept, so that the log always names the same cursor.
 }
 
 // Run exports events until ctx is done, and then returns nil. It returns an error only if the destination
@@ -116,11 +118,19 @@ func (w *Exporter) Run(ctx context.Context) error {
 		}
 		if ctx.Err() == nil && !errors.Is(err, errDestinationLocked) {
 			w.lag.recordFailure()
-			w.Log.Warn("event export failed; retrying", "error", err, "retry_in", pause.String())
+			w.logFailure(err, pause)
 		}
 		sleep.For(ctx, pause)
 	}
 	return nil
+}
+
+func (w *Exporter) logFailure(err error, retryIn time.Duration) {
+	if errors.As(err, new(waitError)) {
+		w.Log.Error("event export is waiting for an operator", "error", err)
+	} else {
+		w.Log.Warn("event export failed; retrying", "error", err, "retry_in", retryIn.String())
+	}
 }
 
 // openAndExport opens the sink and exports events until an error occurs. It reports whether any write succeeded.
@@ -131,7 +141,9 @@ func (w *Exporter) openAndExport(ctx context.Context) (progressed bool, err erro
 		return false, err
 	}
 	if after == "" {
-		after = w.InitialCursor
+		if after, err = w.findStart(ctx); err != nil {
+			return false, err
+		}
 	}
 	position := after // A stream can reconnect to another cluster long after its start.
 	for {
@@ -146,7 +158,7 @@ func (w *Exporter) openAndExport(ctx context.Context) (progressed bool, err erro
 			return progressed, err
 		}
 		recovery := gap.Problem.RecoveryCursor
-		if err := w.checkClusterChange(ctx, position, recovery); err != nil {
+		if err := w.checkClusterChange(position, recovery); err != nil {
 			return progressed, err
 		}
 		after = w.recordGap(after, recovery)

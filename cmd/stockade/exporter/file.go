@@ -20,7 +20,7 @@ import (
 // is the only lock in a directory that is not writable.
 type File struct {
 	Path          string
-	InitialCursor string // The value of --after. A File warns if a checkpoint overrides it for an empty output.
+	InitialCursor string // The value of --after, to which the first line links.
 	Log           *slog.Logger
 
 	lock, output *os.File
@@ -50,13 +50,7 @@ func (f *File) Open(context.Context) (after string, err error) {
 	if err := f.recoverPosition(); err != nil {
 		return "", err
 	}
-	after = f.position.Cursor
-	// A cursor of another cluster is not ignored, because it lets the file move to that cluster.
-	ignoresInitialCursor := after != "" && f.InitialCursor != "" && f.InitialCursor != after && !isOfAnotherCluster(after, f.InitialCursor)
-	if f.position.FileSize == 0 && ignoresInitialCursor {
-		f.Log.Warn("ignoring --after, which applies only to the first run; continuing at the stored cursor", "cursor_file", f.checkpointPath())
-	}
-	return after, nil
+	return f.position.Cursor, nil
 }
 
 func (f *File) acquireLocks() (err error) {

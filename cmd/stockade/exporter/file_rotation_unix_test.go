@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -123,15 +122,4 @@ func TestReusedInodeIsIgnored(t *testing.T) {
 	noError(t, os.Rename(path, path+"-eu.cursor"))
 	exportAll(t, newFakeStream(3), &File{Path: path})
 	expectCursors(t, path, "c2 c3")
-}
-
-func TestIgnoredInitialCursorIsLogged(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "events")
-	exportAll(t, newFakeStream(1), &File{Path: path})
-	noError(t, os.Remove(path))
-	var log strings.Builder
-	exportAll(t, newFakeStream(2), &File{Path: path, InitialCursor: "0", Log: slog.New(slog.NewTextHandler(&log, nil))})
-	if !strings.Contains(log.String(), "ignoring --after") {
-		t.Errorf("the log is %q, want a warning about --after", log.String())
-	}
 }

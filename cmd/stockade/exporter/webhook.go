@@ -27,7 +27,7 @@ type Webhook struct {
 	SecretsFile string
 	// Types lists the event types to deliver. If it is empty, all events are delivered.
 	Types         []api.EventType
-	InitialCursor string // The value of --after. A Webhook warns if a new state skips the earlier events.
+	InitialCursor string // The value of --after. If it equals the stored cursor, the state may be that of another URL.
 	Log           *slog.Logger
 
 	http          http.Client
@@ -38,8 +38,6 @@ type Webhook struct {
 	// dispatcher is nil on standby. It remains after Close, because its events still count toward the lag.
 	dispatcher           atomic.Pointer[dispatcher]
 	delivered, abandoned atomic.Int64
-	// These fields keep the retries of Open from repeating a warning.
-	hasWarnedOfStart, hasWarnedOfURL bool
 }
 
 // Open implements Sink. It starts the deliveries, which run until Close.
@@ -56,7 +54,6 @@ func (h *Webhook) Open(ctx context.Context) (after string, err error) {
 	if err != nil {
 		return "", err
 	}
-	h.warnIfEarlierEventsAreSkipped(state.cursor)
 	if err := h.recordURL(); err != nil {
 		return "", err
 	}
@@ -102,7 +99,9 @@ func (h *Webhook) lockState() (err error) {
 		if !info.Mode().IsRegular() { // Saving the state would replace a device such as /dev/null.
 			return fmt.Errorf("state file %s is not a regular file", h.StateFile)
 		}
-		h.warnIfStateIsOfAnotherURL()
+		if err := h.checkStateIsOwn(); err != nil {
+			return err
+		}
 	}
 	h.stateLockFile, err = acquireLockFile(h.StateFile)
 	if errors.Is(err, errDestinationLocked) {

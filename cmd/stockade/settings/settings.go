@@ -177,7 +177,7 @@ var All = []Setting{
 	{Name: "to", Scope: ForEvents, Kind: textKind("DESTINATION"), DefaultDescription: "print the events",
 		Help: "PostgreSQL URL, webhook URL or file to forward events to. Put a URL with a password in the configuration file, because other users of this machine can see command-line flags"},
 	{Name: "after", Scope: ForEvents, Kind: textKind("CURSOR"), DefaultDescription: "now, or 0 for PostgreSQL",
-		Help: "cursor after which a new destination starts. 0 starts with a snapshot of the current state, and oldest starts with the oldest retained event. A cursor of a new cluster also lets an existing webhook or file move to that cluster"},
+		Help: "cursor after which a new destination starts. 0 starts with a snapshot of the current state, and oldest starts with the oldest retained event. An exporter that waits logs the value with which it continues"},
 	{Name: "secrets", Scope: ForEvents, Kind: textKind("FILE"),
 		Help: "file that contains the webhook signing secrets"},
 	{Name: "state", Scope: ForEvents | ForEventsResend, Kind: textKind("FILE"),

@@ -55,9 +55,12 @@ Forwarding resumes where it stopped, even if the process was killed. If some eve
 are no longer retained by then, the command reports the gap, forwards the remaining
 events, and then forwards a snapshot of the current state.
 
-A destination belongs to one cluster, and follows it through a restore. If --target
-is another cluster that was never restored, the command forwards nothing, and logs
-how to proceed. It accepts any restored cluster.
+The command never guesses where to continue. In these cases, it keeps running,
+forwards nothing, and logs the value of --after with which to restart it:
+
+  - The stored position is from another cluster, as after a restore.
+  - The state file of a webhook belongs to another URL.
+  - A new webhook or file would skip orders whose events the cluster retains.
 
 You can run several processes for the same destination. One forwards the events,
 and another takes over if that process exits.
@@ -65,7 +68,7 @@ and another takes over if that process exits.
 		Example: `  stockade events
   stockade events --target 10.0.0.1:8400 --to postgres://shop@db/shop
   stockade events --to https://shop.example.com/stock --secrets secrets \
-    --state stock.state \
+    --state stock.state --after oldest \
     --types reservation.confirmed,reservation.present,buyer.erased`,
 	}
 	cli.WithSettings(cmd, eventsScope, func(cmd *cobra.Command, s settings.Values) error {
@@ -150,8 +153,7 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	if e.destination == "" {
 		return e.printEvents(cmd, c)
 	}
-	cluster := &exporter.APICluster{Client: c, HTTP: httpClient}
-	w := &exporter.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, Cluster: cluster, Log: log}
+	w := &exporter.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, DeliversOrders: includesOrders(types), Log: log}
 	switch {
 	case isWebhook:
 		// A missing file is an error only at startup. Later, the file may be missing briefly while it is replaced.
@@ -162,8 +164,8 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 			URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Types: types, InitialCursor: e.startCursor, Log: log,
 		}
 	case e.isPostgres():
+		cluster := &exporter.APICluster{Client: c, HTTP: httpClient}
 		w.Sink = &exporter.Postgres{URL: e.destination, Timeout: postgresTimeout, Cluster: cluster, Log: log}
-		w.Cluster = nil // The sink has a stricter check, which uses the stored reservations.
 		w.StreamEvents = exporter.LogReceiptProgress(c.Events, log)
 		if e.startCursor == "" {
 			w.InitialCursor = client.Present

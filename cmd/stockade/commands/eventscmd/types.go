@@ -35,3 +35,10 @@ func parseEventTypes(names []string) (types []api.EventType, err error) {
 	}
 	return types, nil
 }
+
+// includesOrders reports whether a selection of event types can include the events of an order. An empty selection stands
+// for all types.
+func includesOrders(types []api.EventType) bool {
+	isOfReservation := func(t api.EventType) bool { return strings.HasPrefix(string(t), "reservation.") }
+	return len(types) == 0 || slices.ContainsFunc(types, isOfReservation)
+}
