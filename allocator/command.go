@@ -82,6 +82,8 @@ type Reserve struct {
 	// EligibleAt is used only by JoinWaitlist. Earlier requests are in the wait queue until this time, so the entry
 	// gets no units before then unless an ActivateWaitlistEntry command arrives.
 	EligibleAt Millis
+	// FirstID is used only by ReenterOrder, since format 12. It is the ID under which the order was first confirmed, or zero.
+	FirstID ReservationID
 }
 
 // JoinWaitlist adds a buyer to the waitlist of the SKU in the only line. The result is a reservation without units.

@@ -95,6 +95,8 @@ type Event struct {
 	Units       Quantity    // The units that were added, or removed if negative.
 	Reference   string      // A restock's reference, an adjustment's reason, or a move's other SKU.
 	SoldBefore  Millis      // The cutoff of an EventShippedByTime, which is never after At.
+	// FirstID is set in the EventConfirmed of a re-entered order. See Reserve.FirstID.
+	FirstID ReservationID
 }
 
 // eventClass says what an event describes. The zero value marks a kind that is missing from eventClasses.
@@ -295,6 +297,7 @@ func (e *Event) decode(kind EventKind, b []byte) error {
 			return fmt.Errorf("%w: %w", ErrMalformedEvent, err)
 		}
 		e.At, e.Reservation = r.At, r.Reservation
+		e.FirstID = r.FirstID()
 	}
 	e.Kind = kind
 	return nil

@@ -246,7 +246,7 @@ type Result struct {
 	// Stock is the SKU's stock after an InventoryCount, according to its anchor.
 	Stock SKUStock
 	// Scalar is a number whose meaning depends on the command. The meanings share one field of the stored encoding. Read
-	// it with TransferSeq, EraseParts, KeyUsedAt, RemainingEntries or Turn.
+	// it with TransferSeq, EraseParts, KeyUsedAt, RemainingEntries, Turn or FirstID.
 	Scalar uint64
 }
 

@@ -81,6 +81,14 @@ func (h *BackupHeader) EarliestLogTime() allocator.Millis {
 	return max(earliest, allocator.Millis(h.TakenAt.Add(-maxLogTimeLag).UnixMilli()))
 }
 
+// LatestLogTime returns the latest log time of the backup's shards.
+func (h *BackupHeader) LatestLogTime() (latest allocator.Millis) {
+	for _, s := range h.Shards {
+		latest = max(latest, s.LogTime)
+	}
+	return latest
+}
+
 // ShardBackupInfo describes the state of one shard in a BackupHeader.
 type ShardBackupInfo struct {
 	LogTime allocator.Millis         `json:"time"` // The shard's log time.

@@ -201,6 +201,7 @@ func TestEntryFixtures(t *testing.T) {
 		(&allocator.CountBuyerUnits{
 			SKU: "tee-red-m", Buyer: allocator.BuyerHash{1}, Reset: true, LimitGroup: tees, Key: testKey(18), Fingerprint: 1, KeyTime: stamp,
 		}).AppendTo(nil),
+		(&allocator.ReenterOrder{Key: testKey(19), Lines: cartLines(1), FirstID: allocator.ReservationID{Shard: 1, Seq: 7}}).AppendTo(nil),
 	}
 	formattest.ForEachVersionFixture(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all

@@ -132,6 +132,7 @@ func sampleCommands() []allocator.Command {
 			SKU: "a", Buyer: allocator.BuyerHash{2}, Reset: true, LimitGroup: scope.LimitGroup, Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5,
 		},
 		&allocator.ReenterOrder{Key: allocator.Key{1}, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}},
+		&allocator.ReenterOrder{Key: allocator.Key{1}, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}, FirstID: allocator.ReservationID{Shard: 1, Seq: 7}},
 		&allocator.ReenterOrder{
 			Key: allocator.Key{2}, Fingerprint: 3, Buyer: allocator.BuyerHash{4}, BuyerID: "ann", Reference: "order-7",
 			Lines: []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 2}},

@@ -42,6 +42,7 @@ func (s *State) reenterOrder(cmd *allocator.Reserve) error {
 	confirmation := allocator.Confirm{ID: s.result.Reservation.ID}
 	s.resetResult()
 	s.confirm(&confirmation)
+	s.result.SetFirstID(cmd.FirstID)
 	return nil
 }
 

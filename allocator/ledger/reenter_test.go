@@ -14,7 +14,8 @@ func TestReenteredOrderIsReportedAsSale(t *testing.T) {
 	s := newFixture(t)
 	order := &allocator.ReenterOrder{
 		Key: s.nextKey(), Buyer: allocator.BuyerHash{1}, BuyerID: "ann", Reference: "order-7",
-		Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 2}},
+		FirstID: allocator.ReservationID{Shard: 3, Seq: allocator.MaxSeq},
+		Lines:   []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 2}},
 	}
 	s.mustApply(&allocator.SetSalesState{Generation: 1})
 	s.begin(s.LogTime() + 1)
@@ -25,6 +26,9 @@ func TestReenteredOrderIsReportedAsSale(t *testing.T) {
 	for e, err := range allocator.DecodeEvents(s.EncodedEventsOfBatch()) {
 		if r := &e.Reservation; err != nil || r.BuyerID != "ann" || r.Reference != "order-7" || !slices.Equal(r.Lines, order.Lines) {
 			t.Fatalf("got the event %+v and the error %v, want the order's buyer, reference and lines", e, err)
+		}
+		if hasFirstID := e.FirstID == order.FirstID; hasFirstID != (e.Kind == allocator.EventConfirmed) {
+			t.Errorf("the event of kind %v has the first ID %v, want %v only in the confirmation", e.Kind, e.FirstID, order.FirstID)
 		}
 		kinds = append(kinds, e.Kind)
 	}

@@ -89,7 +89,8 @@ type Event struct {
 	// webhooks.
 	Cursor string `json:"cursor,omitempty"`
 	// ID is the unique ID of the event. It is the same for every reader and on every node, and is never reused,
-	// even after a restore from a backup.
+	// even after a restore from a backup. In a webhook, an [EventConfirmed] has the ID of its order instead, which a
+	// restore does not change.
 	ID string `json:"id,omitempty"`
 	// Type is the type of the event. It is empty in a checkpoint.
 	Type EventType `json:"type,omitempty"`
@@ -134,6 +135,12 @@ type EventData struct {
 	// FromReceipt is set in an [EventReservation] for an order that is past the retention period. Reservation then has no
 	// BuyerID or Reference, and its ExpiresAt and EndedAt are the approximate time of the sale.
 	FromReceipt bool `json:"from_receipt,omitzero"`
+	// FirstID is set in the [EventConfirmed] of an order that was re-entered after a restore. It is the reservation ID
+	// under which the order was first confirmed.
+	FirstID string `json:"first_id,omitempty"`
+	// FromBackup is set if Reservation is expired or canceled, and comes from a restored backup. The buyer may have paid
+	// for that reservation after the backup. Webhooks do not receive these events.
+	FromBackup bool `json:"from_backup,omitzero"`
 }
 
 // Receipt is the compact record of a confirmed reservation, which remains after the retention period.

@@ -28,6 +28,8 @@ type ReenterOrder struct {
 	BuyerID string `json:"buyer_id,omitempty"`
 	// Reference is your own reference, such as an order number, up to 255 bytes.
 	Reference string `json:"reference,omitempty"`
+	// FirstID is the reservation ID under which the order was first confirmed. See [EventData.FirstID].
+	FirstID string `json:"first_id,omitempty"`
 }
 
 // Validate checks that each line has only a SKU and a quantity.

@@ -374,6 +374,7 @@ func (r *restoreRun) applyBackupSettings() ([]byte, error) {
 		SplitTo:      r.header.SplitTo,
 		RestoreID:    r.header.BackupID,
 		BackupAt:     r.header.EarliestLogTime(),
+		BackupEnd:    r.header.LatestLogTime(),
 	})
 	if err != nil {
 		return nil, err

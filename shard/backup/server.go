@@ -226,7 +226,8 @@ func (s *server) setHashSecret(req request) ([]byte, error) {
 		return nil, errors.New("the hash secret has the wrong length")
 	}
 	change := clusterconfig.BackupSettingsChange([16]byte(req.Secret), req.AnchorShards, req.WasSplit, req.SplitTo, req.BackupAt)
-	changed, err := s.cfg.ChangeCluster(ctx, change.WithBackupID(req.RestoreID))
+	backup := clusterconfig.RestoredBackup{ID: req.RestoreID, End: req.BackupEnd}
+	changed, err := s.cfg.ChangeCluster(ctx, change.WithBackup(backup))
 	if err != nil {
 		return nil, err
 	}

@@ -57,6 +57,8 @@ type request struct {
 	SplitTo      int    `json:"SplitTo,omitempty"`
 	// BackupAt is the result of raftfsm.BackupHeader.EarliestLogTime, for opSetHashSecret.
 	BackupAt allocator.Millis `json:"BackupAt,omitzero"`
+	// BackupEnd is the result of raftfsm.BackupHeader.LatestLogTime, for opSetHashSecret.
+	BackupEnd allocator.Millis `json:"BackupEnd,omitzero"`
 	// Cluster is an encoded clusterconfig.Cluster, for opAdoptCluster.
 	Cluster []byte `json:"Cluster,omitempty"`
 }

@@ -117,6 +117,8 @@ func (h *Webhook) Write(ctx context.Context, events []api.Event, after string) (
 	events = slices.Clone(events)
 	erased := applyErasures(events) // An erasure applies even if the receiver does not get its event.
 	events = slices.DeleteFunc(events, h.isExcluded)
+	events = slices.DeleteFunc(events, mayEndPaidOrder)
+	assignConfirmationIDs(events)
 	return Result{}, h.dispatcher.Load().add(ctx, events, after, erased)
 }
 

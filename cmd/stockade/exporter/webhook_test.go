@@ -345,7 +345,7 @@ func TestWebhookTypes(t *testing.T) {
 			t.Errorf("the lag is %v, want the 2s for which the first event has failed", lag)
 		}
 		exportFor(t, time.Minute, s, h)
-		r.expectReceived("0-0-0 0-6-0", "", "")
+		r.expectReceived("confirmed-r0 0-6-0", "", "")
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"stockade/cmd/stockade/reentry/missing"
 	"stockade/internal/concurrent"
 	"stockade/raftfsm"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/diagnose"
 )
@@ -39,6 +40,7 @@ type Plan struct {
 	// unpaidBySKU has indexes of Unpaid. The last one is canceled first.
 	unpaidBySKU map[string][]int
 
+	hasSafeReentry   bool            // The cluster has format.SafeReentry.
 	hasSeveralShards bool            // Several shards are active.
 	allowsBackorders map[string]bool // It has the SKUs of the missing orders that have a backorder limit.
 }
@@ -65,6 +67,7 @@ func NewPlan(ctx context.Context, cluster API, changes *missing.Changes, now tim
 		keysExpireAt: startedAt.Add(timeLeft),
 		progress:     progress,
 
+		hasSafeReentry:   format.Version(status.Format) >= format.SafeReentry,
 		hasSeveralShards: len(diagnose.ActiveShards(status)) > 1,
 	}
 	return p, p.inspectSKUs(ctx)

@@ -136,6 +136,9 @@ func (r *run) enter(ctx context.Context, orders []*order) error {
 		items := make([]api.ReenterOrder, len(part))
 		for i, o := range part {
 			items[i] = api.ReenterOrder{IdempotencyKey: keyPrefix + o.ID, Lines: o.lines(soldUnits), BuyerID: o.BuyerID, Reference: o.Reference}
+			if r.hasSafeReentry {
+				items[i].FirstID = o.FirstID
+			}
 		}
 		err := reenterRoute.sendAll(ctx, r.cluster, items, func(i int, result *api.BatchResult) {
 			o := part[i]

@@ -470,7 +470,8 @@ export interface Event {
   cursor?: string
   /**
    * The unique ID of the event. It is the same for every reader and on every node, and is never reused, even after a
-   * restore from a backup.
+   * restore from a backup. In a webhook, a `reservation.confirmed` event has one ID per order instead, which a restore
+   * does not change.
    */
   id?: string
   /**
@@ -537,6 +538,16 @@ export interface EventData {
    * with the header `X-Include-Receipts: true` has such events.
    */
   from_receipt?: boolean
+  /**
+   * For the `reservation.confirmed` event of an order that was re-entered after a restore, the reservation ID under
+   * which the order was first confirmed.
+   */
+  first_id?: string
+  /**
+   * Marks an event whose `reservation` is expired or canceled, and comes from a restored backup. The buyer may have
+   * paid for that reservation after the backup, so do not cancel the order. Webhooks do not receive these events.
+   */
+  from_backup?: boolean
 }
 
 /** One invalid part of a request. Exactly one of `pointer`, `header` and `parameter` identifies the part. */

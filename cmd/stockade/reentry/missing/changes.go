@@ -57,6 +57,7 @@ func (o Origin) String() string { return fmt.Sprintf("%s:%d", o.File, o.Line) }
 type Order struct {
 	Origin      Origin // The line with the newest state.
 	ID          string // The old ID, in lower case.
+	FirstID     string // The ID under which the order was first confirmed. It is ID, unless an event shows an earlier re-entry.
 	BuyerID     string // It is empty if the buyer was erased.
 	Reference   string
 	ConfirmedAt api.Time // It is zero if a shop's list omits the time.

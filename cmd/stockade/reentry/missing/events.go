@@ -155,6 +155,7 @@ func (c *collector) addReservationEvent(origin Origin, id EventID, e *api.Event)
 	order.noteMovement(e)
 	order.addEventState(state)
 	order.addTexts(origin, r)
+	order.firstID = cmp.Or(order.firstID, e.Data.FirstID)
 	return nil
 }
 

@@ -33,3 +33,14 @@ func TestStartOfQuietShard(t *testing.T) {
 	})
 	newEmptyFixture(t, 1).expectResults(t, map[string]readCase{"a spare shard": {[]string{firstEvent(20)}, ""}})
 }
+
+// TestOrderKeepsItsFirstID re-enters an order for the second time.
+func TestOrderKeepsItsFirstID(t *testing.T) {
+	f := newFixture(t)
+	reentered := event(11, "reservation.confirmed", `"first_id":"r-first","reservation":{"id":"$new1","status":"confirmed",`+twoTees+`}`)
+	changes, err := f.read(t, lastEventInBackup+reentered+orderEvent(12, "confirmed", "$new2", twoTees))
+	check(t, err)
+	if orders := changes.Orders; len(orders) != 2 || orders[0].FirstID != "r-first" || orders[1].FirstID != orders[1].ID {
+		t.Errorf("got the orders %+v, want the first ID of the event, and otherwise the order's own ID", orders)
+	}
+}

@@ -38,6 +38,7 @@ type orderSources struct {
 
 	// These fields do not change after the confirmation, but a line can lack them.
 	buyerID, reference string
+	firstID            string
 	confirmedAt        api.Time
 	otherBuyerAt       Origin // A line that names another buyer, or zero.
 }
@@ -139,6 +140,7 @@ func (c *collector) finishOrder(id allocator.ReservationID, sources *orderSource
 		ID: c.backup.idSalt.Format(id), BuyerID: sources.buyerID, Reference: sources.reference, ConfirmedAt: sources.confirmedAt,
 		StatusInBackup: saved.Status,
 	}
+	order.FirstID = cmp.Or(sources.firstID, order.ID)
 	state, problem := sources.newestState(&saved)
 	order.Origin = state.origin
 	order.ShippedAt, order.ReturnedAt = sources.movementTimes(state, c.recovered.endOf(id.Shard).EndsAt)
