@@ -56,7 +56,7 @@ type BackupHeader struct {
 	WasSplit            bool              `json:"split,omitempty"`    // The cluster was split.
 	SplitTo             int               `json:"split_to,omitempty"` // The number of active shards, if the split was partial.
 	Shards              []ShardBackupInfo `json:"shards"`
-	SalesStopped        bool              `json:"sales_stopped,omitempty"` // All sales were stopped. See VerifyBackup.
+	SalesStopped        bool              `json:"sales_stopped,omitempty"` // All sales were stopped. Only release 53c7f3d8 needs this.
 	// ReturnWindowMS is the return window that an operator had set for the cluster. It is zero if the nodes' settings
 	// applied, and in backups before format 11.
 	ReturnWindowMS int64 `json:"returns_ms,omitempty"`
@@ -202,8 +202,6 @@ type BackupTotals struct {
 // VerifyBackup reads a whole backup and verifies its checksums, the invariants of each shard, and that no transfer
 // between two shards has lost or duplicated units. It keeps only one shard in memory at a time. If visit is not
 // nil, it is called with the state of each shard.
-//
-// The returned header also has SalesStopped set if only the shards record the stop, as in an old backup.
 func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, totals BackupTotals, err error) {
 	b, err := NewBackupReader(r)
 	if err != nil {
@@ -217,7 +215,6 @@ func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, total
 		return h, totals, fmt.Errorf("%w: the shard states are inconsistent (shards %v are stale)", ErrBackupDamaged, stale)
 	}
 	sums := newTransferChecksums(vectors)
-	var newestSales allocator.SalesGeneration
 	for i := range vectors {
 		header, state, err := ReadCompressedSnapshot(b.NextShard())
 		if err != nil {
@@ -231,7 +228,6 @@ func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, total
 		}
 		sums.addShard(allocator.ShardID(i), state)
 		totals.Add(TotalsOf(state))
-		newestSales = max(newestSales, state.SalesGeneration())
 		if visit != nil {
 			visit(state)
 		}
@@ -239,7 +235,6 @@ func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, total
 	if err := b.Close(); err != nil {
 		return h, totals, err
 	}
-	b.Header.SalesStopped = b.Header.SalesStopped || newestSales.Stopped()
 	return b.Header, totals, sums.verify()
 }
 

@@ -46,3 +46,15 @@ func (s *BackupStream) Read(p []byte) (int, error) {
 	}
 	return s.received.Read(p)
 }
+
+// PeekBackupHeader returns the header of a backup, and a reader for the whole backup. It reads the input only once. The
+// header is nil if it is unreadable, which a full verification then reports.
+func PeekBackupHeader(input io.Reader) (*BackupHeader, io.Reader) {
+	var consumed bytes.Buffer
+	backup, err := NewBackupReader(io.TeeReader(input, &consumed))
+	whole := io.MultiReader(&consumed, input)
+	if err != nil {
+		return nil, whole
+	}
+	return &backup.Header, whole
+}

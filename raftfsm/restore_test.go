@@ -181,19 +181,6 @@ func TestRestoreEntryDamageIsFound(t *testing.T) {
 	}
 }
 
-// TestStopIsFoundInOlderBackup checks a backup whose header does not say that sales were stopped.
-func TestStopIsFoundInOlderBackup(t *testing.T) {
-	m := fsmWithReservations(t, 3)
-	for generation := range allocator.SalesGeneration(3) {
-		command := &allocator.SetSalesState{Generation: generation}
-		m.Apply(commandLog(5+uint64(generation), 2, millis(testEpoch)+5000, command.AppendTo(nil)))
-		h, _, err := VerifyBackup(bytes.NewReader(backupOf(t, m)), nil)
-		if err != nil || h.SalesStopped != generation.Stopped() {
-			t.Errorf("generation %d: SalesStopped is %t with the error %v, want %t", generation, h.SalesStopped, err, generation.Stopped())
-		}
-	}
-}
-
 // TestOnlyLoadedBackupDiscardsEvents checks that a rejected restore keeps the events, and that a restore which loads a
 // backup invalidates earlier positions.
 func TestOnlyLoadedBackupDiscardsEvents(t *testing.T) {

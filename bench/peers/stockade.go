@@ -71,6 +71,9 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 		if err := s.runCommand(ctx, program, 0, "restore", s.backup); err != nil {
 			return err
 		}
+		if err := s.runCommand(ctx, program, 0, "cluster", "resume-sales", "--allow", "missing-orders"); err != nil {
+			return err
+		}
 	}
 	for range s.routers {
 		if err := s.startRouter(ctx, program, gossipSeed); err != nil {

@@ -28,8 +28,11 @@ func exportUntil(t *testing.T, condition string, isDone func(log string) bool, f
 	return log.String()
 }
 
-// TestExporterFollowsOnlyRestore points one file at a cluster, at its restored successor, and at an unrelated cluster.
-func TestExporterFollowsOnlyRestore(t *testing.T) {
+// offeredCursor matches the value with which a waiting exporter continues.
+var offeredCursor = regexp.MustCompile(`with --after ([\w-]+)"`)
+
+// TestExporterWaitsForAnotherCluster points one file at a cluster, at its restored successor, and at an unrelated cluster.
+func TestExporterWaitsForAnotherCluster(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	file, backup := filepath.Join(t.TempDir(), "events.jsonl"), filepath.Join(t.TempDir(), "backup")
 	fileHas := func(sku string) bool {
@@ -45,20 +48,17 @@ func TestExporterFollowsOnlyRestore(t *testing.T) {
 	expectPrinted(t, runCLI(t, "backup", backup), exitOK)
 	exportSKU("original", "--after", "oldest")
 
-	useNewDevCluster(t)
-	expectPrinted(t, runCLI(t, "restore", backup, "--stop-sales", "--yes"), exitOK)
-	createSKU("restored")
-	if log := exportSKU("restored"); strings.Contains(log, "another cluster") {
-		t.Errorf("after a restore, the exporter logged %q, want no objection to the cluster", log)
+	for _, sku := range []string{"restored", "unrelated"} {
+		useNewDevCluster(t)
+		if sku == "restored" {
+			expectPrinted(t, runCLI(t, "restore", backup, "--yes"), exitOK)
+		}
+		createSKU(sku)
+		hasRetried := func(log string) bool { return len(offeredCursor.FindAllString(log, -1)) > 1 || fileHas(sku) }
+		log := exportUntil(t, "the exporter retries", hasRetried, "--to", file)
+		if fileHas(sku) {
+			t.Fatalf("the file has an event of the %s cluster, and the log is %q", sku, log)
+		}
+		exportSKU(sku, "--after", offeredCursor.FindStringSubmatch(log)[1])
 	}
-
-	useNewDevCluster(t)
-	createSKU("unrelated")
-	offer := regexp.MustCompile(`restart with --after ([\w-]+)`)
-	hasRetried := func(log string) bool { return len(offer.FindAllString(log, -1)) > 1 || fileHas("unrelated") }
-	log := exportUntil(t, "the exporter retries", hasRetried, "--to", file)
-	if fileHas("unrelated") {
-		t.Fatalf("the file has an event of an unrelated cluster, and the log is %q", log)
-	}
-	exportSKU("unrelated", "--after", offer.FindStringSubmatch(log)[1])
 }

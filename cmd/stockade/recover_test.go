@@ -92,7 +92,7 @@ func TestRecoverWritesLists(t *testing.T) {
 // the orders as open reservations, of which one was changed later.
 func checkReentryOfLists(t *testing.T, backup, open, changed string) {
 	useNewDevCluster(t)
-	runCLI(t, "restore", "--stop-sales", "--yes", backup).ExpectCodeAndStderr(t, exitOK)
+	runCLI(t, "restore", "--yes", backup).ExpectCodeAndStderr(t, exitOK)
 	lists, err := filepath.Glob(backup + ".*.jsonl")
 	if err != nil {
 		t.Fatal(err)
@@ -107,4 +107,5 @@ func checkReentryOfLists(t *testing.T, backup, open, changed string) {
 		}
 		expectPrinted(t, runCLI(t, "sku", "audit", "demo"), exitOK, "0 reserved + 3 committed")
 	}
+	runCLI(t, "cluster", "resume-sales").ExpectCodeAndStderr(t, exitError, "--allow missing-orders")
 }

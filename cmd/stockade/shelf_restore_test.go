@@ -129,7 +129,7 @@ func (d *shelfDisaster) restoreAndReenter(files []string) (result reentryResult)
 	d.cluster.stop(d.t, exitOK)
 	d.cluster = startShelfCluster(d.t, 1)
 	d.cluster.advanceClock(d.now.Add(shiftDuration))
-	d.mustRun("restore", d.backup, "--stop-sales", "--yes")
+	d.mustRun("restore", d.backup, "--yes")
 	args := []string{"reenter", d.backup, "--json", "--yes", "--ids", filepath.Join(d.t.TempDir(), "ids")}
 	for i, content := range files {
 		args = append(args, testfile.Write(d.t, fmt.Sprint("events-", i), content))

@@ -315,6 +315,8 @@ type NodeList struct {
 	ReturnsForSeconds int64 `json:"returns_for_seconds,omitzero"`
 	// RestoredBackupAt is the same as [Cluster.RestoredBackupAt].
 	RestoredBackupAt Time `json:"restored_backup_at,omitzero"`
+	// AwaitsReentry is the same as [Sales.AwaitsReentry].
+	AwaitsReentry bool `json:"awaits_reentry,omitzero"`
 }
 
 // NodeAddress contains the address of a node's data port.

@@ -27,6 +27,8 @@ const (
 	ObjectionSimilarLimitGroup = "similar-limit-group"
 	// ObjectionUnknownExclusion means that a bulk change excludes a name that no SKU has.
 	ObjectionUnknownExclusion = "unknown-exclusion"
+	// ObjectionMissingOrders means that sales resume after a restore, although no re-entry has been completed.
+	ObjectionMissingOrders = "missing-orders"
 )
 
 // AllowNone is the value of the parameter "allow" that overrides no objection.
@@ -41,5 +43,6 @@ func ObjectionCodes() []string {
 		ObjectionSoldUnits,
 		ObjectionSimilarLimitGroup,
 		ObjectionUnknownExclusion,
+		ObjectionMissingOrders,
 	}
 }

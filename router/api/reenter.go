@@ -41,3 +41,9 @@ func (o *ReenterOrder) Validate() []FieldError {
 	}
 	return nil
 }
+
+// ReentryStatus reports whether the orders that a restored backup lacks have been re-entered.
+type ReentryStatus struct {
+	// Complete is true if sales may resume. If it is false, resuming sales meets [ObjectionMissingOrders].
+	Complete bool `json:"complete"`
+}

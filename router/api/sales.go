@@ -8,6 +8,9 @@ type Sales struct {
 	Since Time `json:"since,omitzero"`
 	// By identifies the caller that last stopped or resumed sales, in the format of [Note.Who].
 	By string `json:"by,omitempty"`
+	// AwaitsReentry reports whether the cluster may lack orders after a restore. Resuming sales then meets
+	// [ObjectionMissingOrders].
+	AwaitsReentry bool `json:"awaits_reentry,omitzero"`
 	// Version increases with every request to stop or resume sales. Send it in If-Match, so that a delayed request
 	// cannot override a newer one.
 	Version uint64 `json:"version,omitzero"`

@@ -22,8 +22,8 @@ const streamIdleTimeout = time.Minute
 type Backups interface {
 	// Backup fails if the backup may lack acknowledged writes, unless allowIncomplete is true.
 	Backup(ctx context.Context, w io.Writer, allowIncomplete bool) error
-	// Restore leaves all sales stopped if stopSales is true.
-	Restore(ctx context.Context, r io.Reader, stopSales bool) (api.Restored, error)
+	// Restore leaves all sales stopped.
+	Restore(ctx context.Context, r io.Reader) (api.Restored, error)
 	// RestoreProgress returns nil unless a call of Restore is working on a backup.
 	RestoreProgress() *api.RestoreProgress
 }
@@ -57,14 +57,13 @@ func restoreBackup(c *call) error {
 	if err := c.requireTLSIfAvailable(); err != nil {
 		return err
 	}
-	stopSales := c.boolParam("stop_sales")
 	if err := c.validationError(); err != nil {
 		return err
 	}
 	connection := http.NewResponseController(c.w)
 	// A restore can take minutes, and HTTP/2 resets the stream as soon as its write deadline passes.
 	_ = connection.SetWriteDeadline(time.Time{})
-	restored, err := c.Backups.Restore(c.ctx, uploadReader{c.r.Body, connection}, stopSales)
+	restored, err := c.Backups.Restore(c.ctx, uploadReader{c.r.Body, connection})
 	if err == nil {
 		c.record.auditDetail = &restored
 	}

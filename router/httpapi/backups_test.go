@@ -24,8 +24,8 @@ func (h *harness) RestoreProgress() *api.RestoreProgress { return nil }
 // slowBackups takes ten minutes for a restore, and always reports its progress.
 type slowBackups struct{ *harness }
 
-func (b slowBackups) Restore(ctx context.Context, r io.Reader, stopSales bool) (api.Restored, error) {
-	restored, err := b.harness.Restore(ctx, r, stopSales)
+func (b slowBackups) Restore(ctx context.Context, r io.Reader) (api.Restored, error) {
+	restored, err := b.harness.Restore(ctx, r)
 	select {
 	case <-time.After(10 * time.Minute):
 		return restored, err

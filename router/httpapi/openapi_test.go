@@ -462,7 +462,7 @@ func TestOpenAPIIsServed(t *testing.T) {
 // is required in the schema unless its JSON tag makes it optional.
 func TestOpenAPIHasEveryField(t *testing.T) {
 	for name, v := range map[string]any{
-		"ReenterRequest": api.ReenterRequest{}, "ReenterOrder": api.ReenterOrder{},
+		"ReenterRequest": api.ReenterRequest{}, "ReenterOrder": api.ReenterOrder{}, "ReentryStatus": api.ReentryStatus{},
 		"RecentCounts": api.RecentCounts{}, "CountDifference": api.CountDifference{}, "CountDifferences": api.CountDifferences{},
 		"ActionLine": api.Line{}, "CancelShipmentRequest": api.CancelShipmentRequest{},
 		"ReserveBatchRequest": api.ReserveBatchRequest{}, "ConfirmRequest": api.ConfirmRequest{},
@@ -567,6 +567,7 @@ var validRequests = []struct{ method, path, body string }{
 	{"GET", "/v1/cluster", ""},
 	{"GET", "/v1/cluster/backup", ""},
 	{"POST", "/v1/cluster/restore", "a backup"},
+	{"PUT", "/v1/cluster/reenter/status", `{"complete":true}`},
 	{"GET", "/v1/cluster/operations", ""},
 	{"GET", "/v1/cluster/tokens", ""},
 	{"PUT", "/v1/cluster/tokens/shop", `{"role":"sell"}`},

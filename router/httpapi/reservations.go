@@ -265,6 +265,7 @@ func listNodes(c *call) error {
 	list.FromRouter = c.Node == ""
 	list.ReturnsForSeconds = v.ReturnsForSeconds
 	list.RestoredBackupAt = c.Router.RestoredBackupAt()
+	list.AwaitsReentry = c.Router.ClusterConfig().Sales.AwaitsReentry
 	for i, n := range v.Nodes {
 		list.Nodes[i] = api.NodeAddress{ID: n.ID, HTTP: n.HTTP, Alive: n.Alive, Fallback: n.Fallback}
 	}

@@ -24,7 +24,8 @@ import (
 //   - The cluster configuration takes over the backup's active shards and hash secret. Without the secret,
 //     idempotency keys and IDs would no longer match. The active shards get their nodes, and move there once they are open.
 //   - The configuration takes over the backup's return window, unless an operator has already set one.
-//   - If sales were stopped in the backup, or on request, the configuration stops them. A restore never resumes sales.
+//   - The configuration stops all sales until the missing orders are re-entered. Even a backup of a stopped cluster can
+//     lack orders, because that cluster still confirms reservations, and may have resumed.
 //   - Each shard loads its state through its own Raft log (raftfsm.ShardRestore).
 //   - All nodes adopt the new configuration, and only then are the shards opened.
 //
@@ -72,18 +73,9 @@ type RestoreResult struct {
 	FinishedAt time.Time // When the shards were opened. Writes made after TakenAt are lost.
 }
 
-// Restore loads a backup into the cluster. The cluster must be empty, and all its nodes must be running.
+// Restore loads a backup into the cluster, and stops all sales. The cluster must be empty, and all its nodes must be
+// running. A cluster that rejects the backup keeps selling.
 func (s *Service) Restore(ctx context.Context, backup io.Reader) (RestoreResult, error) {
-	return s.restore(ctx, backup, false)
-}
-
-// RestoreWithSalesStopped is like Restore, but stops all sales before it opens the shards. A cluster that rejects the
-// backup keeps selling.
-func (s *Service) RestoreWithSalesStopped(ctx context.Context, backup io.Reader) (RestoreResult, error) {
-	return s.restore(ctx, backup, true)
-}
-
-func (s *Service) restore(ctx context.Context, backup io.Reader, stopsSales bool) (RestoreResult, error) {
 	file, err := s.spoolToTempFile(backup)
 	if err != nil {
 		return RestoreResult{}, err
@@ -105,7 +97,7 @@ func (s *Service) restore(ctx context.Context, backup io.Reader, stopsSales bool
 		return RestoreResult{}, errRestoreRunning
 	}
 	defer s.runningRestore.Store(nil)
-	r := &restoreRun{service: s, ctx: ctx, header: header, stopsSales: stopsSales, progress: progress}
+	r := &restoreRun{service: s, ctx: ctx, header: header, progress: progress}
 	defer r.closeSessions()
 	if err := r.run(); err != nil {
 		return RestoreResult{}, err
@@ -155,7 +147,6 @@ type restoreRun struct {
 	service        *Service
 	ctx            context.Context // The context of the client's request.
 	header         raftfsm.BackupHeader
-	stopsSales     bool // The client has asked for a stop of all sales.
 	progress       *progressTracker
 	leaderSessions []*session // Indexed by shard.
 	nodeSessions   map[shardrpc.NodeID]*session
@@ -190,10 +181,8 @@ func (r *restoreRun) run() error {
 		// An earlier attempt may have closed some shards before it found one that is not empty, so reopen them.
 		return errors.Join(ErrClusterNotEmpty, r.reopenShards(states))
 	case planFinishOpening:
-		if r.stopsSales {
-			if _, err := r.stopSales(); err != nil {
-				return &IncompleteRestoreError{err}
-			}
+		if _, err := r.stopSales(); err != nil {
+			return &IncompleteRestoreError{err}
 		}
 		return r.reopenShards(states)
 	}
@@ -385,25 +374,23 @@ func (r *restoreRun) applyBackupSettings() ([]byte, error) {
 	}
 	if r.header.ReturnWindowMS != 0 && config.ReturnWindowMS == 0 {
 		change := clusterconfig.Change{Op: clusterconfig.SetReturnWindow, ReturnWindow: allocator.Millis(r.header.ReturnWindowMS)}
-		if config, err = r.requestChange(change); err != nil {
+		if _, err := r.requestChange(change); err != nil {
 			return nil, fmt.Errorf("set the return window: %w", err)
 		}
 	}
-	if r.header.SalesStopped || r.stopsSales {
-		if config, err = r.stopSales(); err != nil {
-			return nil, err
-		}
+	if config, err = r.stopSales(); err != nil {
+		return nil, err
 	}
 	return config.Encode(), nil
 }
 
-// stopSales stops all sales, and returns the new configuration.
+// stopSales stops all sales until the missing orders are re-entered, and returns the new configuration.
 func (r *restoreRun) stopSales() (*clusterconfig.Cluster, error) {
 	now := r.service.cfg.Clock.Wall().UTC().Truncate(time.Millisecond)
 	config, err := r.requestChange(clusterconfig.Change{
 		Op:        clusterconfig.StopOrResumeSales,
 		StopSales: true,
-		Sales:     clusterconfig.SalesState{Since: now, ChangedBy: clusterconfig.ChangedByRestore},
+		Sales:     clusterconfig.SalesState{Since: now, ChangedBy: clusterconfig.ChangedByRestore, AwaitsReentry: true},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("stop all sales: %w", err)

@@ -186,7 +186,6 @@ func TestControls(t *testing.T) {
 		step{"pre-orders", b.checkPreorders},
 		step{"keyboard", b.checkKeyboardAccess},
 		step{"failed stops", b.checkFailedStops},
-		step{"resuming after a restore", b.checkResumeAfterRestore},
 		step{"nodes", b.checkNodeFigures},
 		step{"handoff", b.checkLeadershipTransfer},
 		step{"changes", b.checkSKUAndNodeChanges},

@@ -112,7 +112,6 @@ func TestReenterAfterRestore(t *testing.T) {
 				sim := newSimulation(t, restoreSeed(seed))
 				defer sim.close()
 				sim.waitUntilHealthy()
-				sim.mustCallAdmin(rng, "POST", "/v1/cluster/stop-sales", nil, &api.Sales{})
 				sim.eventually("the backup is restored", startTimeout, func() error {
 					_, err := sim.hosts[0].runningNode().Restore(context.Background(), bytes.NewReader(backup))
 					return err

@@ -105,6 +105,7 @@ func startAgedCluster(t *testing.T, cfg agedConfig) *agedCluster {
 		c.waitUntilSettled(t)
 		c.runCommand(t, "restore", backup)
 	})
+	c.runCommand(t, "cluster", "resume-sales", "--allow", "missing-orders")
 	return c
 }
 

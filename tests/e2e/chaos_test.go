@@ -81,6 +81,7 @@ func recoverIntoNewCluster(t *testing.T, old *testCluster) *testCluster {
 	restored := startTestCluster(t, old.layout)
 	restored.addNodes(t)
 	restored.runCommand(t, "restore", "--yes", backup)
+	restored.runCommand(t, "cluster", "resume-sales", "--allow", "missing-orders")
 	restored.waitForPlacement(t, restored.activeShards)
 	return restored
 }

@@ -72,7 +72,9 @@ func TestPostgresGetsOldOrders(t *testing.T) {
 		p.StartWithCleanup(t)
 	}
 	proctest.StartAll(t, nodes)
-	proctest.RunCommand(t, "restore", "--yes", backup, "--ops-url", "http://"+nodes[0].Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
+	for _, args := range [][]string{{"restore", "--yes", backup}, {"cluster", "resume-sales", "--allow", "missing-orders"}} {
+		proctest.RunCommand(t, append(args, "--ops-url", "http://"+nodes[0].Ops)...).ExpectCodeAndStderr(t, clitest.ExitOK)
+	}
 
 	db := startPostgres(t)
 	tables := openTables(t, db.URL, new(fakeCluster))
@@ -92,7 +94,7 @@ func TestPostgresGetsOldOrders(t *testing.T) {
 	stopSale()
 	stopSale = buyers.startSteadySale(t, "during the export")
 	defer stopSale()
-	exporter := startExporter(t, proctest.CurrentBinary(t), nodes[0], "--to", db.URL)
+	exporter := startExporter(t, proctest.CurrentBinary(t), nodes[0], "--to", db.URL, "--after", cursorOfCluster(t, nodes[0]))
 	await.EventuallyWithin(t, "the database stalls", timeout, func() error {
 		if queryValue[bool](t, db.URL, `SELECT bool_and(granted) FROM pg_locks WHERE locktype = 'advisory'`) {
 			return errors.New("the exporter is not waiting")

@@ -30,20 +30,21 @@ import (
 
 // fakeCluster implements exporter.Cluster.
 type fakeCluster struct {
-	isForeign    bool
-	backupAt     api.Time
-	purgedBefore api.Time // The start of the return window, or 0 if it covers all orders.
-	reservations []*api.Reservation
-	unreadableID string // Reading this reservation fails.
-	skus         []string
+	isForeign     bool
+	awaitsReentry bool
+	backupAt      api.Time
+	purgedBefore  api.Time // The start of the return window, or 0 if it covers all orders.
+	reservations  []*api.Reservation
+	unreadableID  string // Reading this reservation fails.
+	skus          []string
 }
 
 func (c *fakeCluster) CreatedReservation(context.Context, string) (bool, error) {
 	return !c.isForeign, nil
 }
 
-func (c *fakeCluster) RestoredBackup(context.Context) (api.Time, time.Duration, error) {
-	return c.backupAt, time.Since(c.purgedBefore.Time()), nil
+func (c *fakeCluster) RestoredBackup(context.Context) (exporter.Restore, error) {
+	return exporter.Restore{BackupAt: c.backupAt, ReturnWindow: time.Since(c.purgedBefore.Time()), AwaitsReentry: c.awaitsReentry}, nil
 }
 
 func (c *fakeCluster) Reservation(_ context.Context, id string) (found *api.Reservation, err error) {
@@ -65,6 +66,13 @@ func (c *fakeCluster) LacksSKU(_ context.Context, sku string) (bool, error) {
 // cursorAt returns a cursor of a cluster with one shard. The index 0 means that the snapshot is incomplete.
 func cursorAt(cluster, index byte) string {
 	return base64.RawURLEncoding.EncodeToString([]byte{1, cluster, 0, 0, 0, index, 0})
+}
+
+// cursorOfCluster returns a value of --after that lets an exporter move to a node's cluster.
+func cursorOfCluster(t *testing.T, node *proctest.Process) string {
+	var cluster api.Cluster
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, node.Ops, "/v1/cluster", "", nil).Decode(t, &cluster)
+	return (&router.EventCursor{ClusterChecksum: router.ClusterChecksumOf(cluster.ClusterID)}).String()
 }
 
 // tableWriter writes events to the tables of one database.
@@ -175,6 +183,12 @@ func checkRestore(t *testing.T, db *postgres) {
 		t.Fatal("the sink accepted the cursor of a cluster that has not been restored yet, want an error")
 	}
 	cluster.isForeign = false
+	cluster.awaitsReentry = true
+	if _, err := w.Write(t.Context(), nil, cursorAt(2, 1)); err == nil || !strings.Contains(err.Error(), "stockade reenter") {
+		t.Fatalf("before the re-entry, Write returned %v, want an error that names that step", err)
+	}
+	w.expect("before the re-entry", `SELECT id FROM stockade_reservations WHERE lost_at IS NOT NULL`, "")
+	cluster.awaitsReentry = false
 	cluster.unreadableID = "shipped"
 	returnedAgain := &api.Reservation{ID: "returned-again", Status: api.StatusConfirmed, Lines: linesOf(2), Returned: linesOf(1)}
 	cluster.reservations = []*api.Reservation{
@@ -322,11 +336,13 @@ func TestPostgresAfterRestore(t *testing.T) {
 	if cluster.RestoredBackupAt == 0 {
 		t.Error("the restored cluster reports no restored_backup_at")
 	}
+	command("cluster", "resume-sales", "--allow", "missing-orders")
 	confirm(open)
 	confirm(reserve())
+	after := cursorOfCluster(t, node)
 	admin := command("token", "create", "admin", "--role", "admin")
 	token := command("token", "create", "exporter", "--role", "read", "--token", admin)
-	exportUntil("3 confirmed, 1 lost, 3 sold, 1 SKUs", "--token", token)
+	exportUntil("3 confirmed, 1 lost, 3 sold, 1 SKUs", "--token", token, "--after", after)
 }
 
 // checkListOfMissingChanges compares the result of the manual's query with the changes of TestPostgresAfterRestore.

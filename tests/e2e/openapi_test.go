@@ -175,7 +175,13 @@ func (c *openAPIChecker) checkBulkChanges() {
 	c.expect(200, "", "POST /v1/cluster/stop-sales", "", "")
 	c.expect(200, "", "POST /v1/cluster/reenter", "", `{"orders":[{"idempotency_key":"lost","lines":[{"sku":"no-such-sku","quantity":1}]}]}`)
 	c.expect(400, "invalid-request", "POST /v1/cluster/reenter", "", `{"orders":[]}`)
+	const setReentryStatus = "PUT /v1/cluster/reenter/status"
+	c.expect(204, "", setReentryStatus, "", `{"complete":false}`)
+	c.expect(409, "missing-orders", "POST /v1/cluster/resume-sales", "", "")
+	c.expect(204, "", setReentryStatus, "", `{"complete":true}`)
+	c.expect(400, "invalid-request", setReentryStatus, "", `{}`)
 	c.expect(200, "", "POST /v1/cluster/resume-sales", "", "").Decode(c.t, &sales)
+	c.expect(409, "cluster-change-refused", setReentryStatus, "", `{"complete":false}`)
 	headers := map[string][]string{ // A stop uses its key only together with If-Match.
 		"stop":   {"Idempotency-Key: stop", fmt.Sprintf(`If-Match: "%d"`, sales.Version)},
 		"resume": {"Idempotency-Key: resume"},

@@ -286,7 +286,7 @@ func damageLog(t *testing.T, dataDir string) {
 func (d *lostDrop) restoreAndCheck(t *testing.T, backup string, sources ...string) {
 	c := startClusterWithoutTokens(t, grownLayout)
 	c.joinSpareNodes(t)
-	c.runCommand(t, "restore", backup, "--stop-sales")
+	c.runCommand(t, "restore", backup)
 	c.runCommand(t, "token", "create", "shop", "--role", "sell", "--from-file", testfile.Write(t, "shop.token", d.shopToken))
 	c.asAdmin = c.newHTTPClient(t, c.runCommand(t, "token", "create", "operator", "--role", "admin"))
 	c.asStaff = c.asAdmin
@@ -319,7 +319,15 @@ func (d *lostDrop) restoreAndCheck(t *testing.T, backup string, sources ...strin
 			t.Errorf("the stock of %s is %+v, want %+v", sku, got, d.stock[sku])
 		}
 	}
-	d.checkShop(t, c)
+	// The lists have a gap for the shard without a disk, and the shop's list cannot prove that it fills that gap.
+	if want := slices.Contains(sources, d.eventFile); report.MayResume != want {
+		t.Errorf("may_resume is %t, want %t", report.MayResume, want)
+	}
+	resume := []string{"cluster", "resume-sales", "--yes"}
+	if !report.MayResume {
+		resume = append(resume, "--allow", "missing-orders")
+	}
+	d.checkShop(t, c, resume)
 }
 
 // killAfterFirstOrders runs a re-entry, and kills it before it learns that the cluster has entered its first orders.
@@ -371,7 +379,7 @@ func (d *lostDrop) checkOrders(t *testing.T, c *secureCluster, idFile string) {
 }
 
 // checkShop resumes sales, reopens the drop with two units, and sells with the old cluster's token.
-func (d *lostDrop) checkShop(t *testing.T, c *secureCluster) {
+func (d *lostDrop) checkShop(t *testing.T, c *secureCluster, resumeArgs []string) {
 	shop := c.newHTTPClient(t, d.shopToken)
 	expect := func(sku, buyer, wantCode string) {
 		t.Helper()
@@ -387,7 +395,7 @@ func (d *lostDrop) checkShop(t *testing.T, c *secureCluster) {
 		}
 	}
 	expect("mug", "new", "sku-paused")
-	c.runCommand(t, "cluster", "resume-sales", "--yes")
+	c.runCommand(t, resumeArgs...)
 	expect("cap", "new", "sku-paused")
 	expect("tee", "new", "sale-not-open")
 	c.administer(t, http.MethodPatch, "/v1/skus/tee", map[string]any{"sale_ends_at": nil})

@@ -55,7 +55,7 @@ func TestStoredAllocationsEnd(t *testing.T) {
 		t.Run(fmt.Sprintf("backup with %d active shards", shards), func(t *testing.T) {
 			withFixture(t, r.allocationFixturePath(shards), func(t *testing.T, dir string, manifest *releaseManifest) {
 				node := openVirtualNode(t, r, filepath.Join(dir, "restored"))
-				run := restoreFixtureBackup(t, dir, manifest, node.Restore)[0]
+				run := restoreFixtureBackup(t, dir, manifest, node, restoreAndResume)[0]
 				run.driver = node.serve(t, nil)
 				run.expectAllocationsEnd("early", 12)
 				run.expectAllocationsEnd("late", 24)

@@ -28,8 +28,7 @@ func TestDataFromFirstRelease(t *testing.T) {
 	r := releaseOfFormat(format.OldestReleased)
 	restore := func(t *testing.T, backup []byte) *virtualNode {
 		node := openVirtualNode(t, r, t.TempDir())
-		_, err := node.Restore(t.Context(), bytes.NewReader(backup))
-		noError(t, err)
+		restoreAndResume(t, node.Node, bytes.NewReader(backup))
 		return node
 	}
 	for name, open := range map[string]func(t *testing.T, dir string) *virtualNode{

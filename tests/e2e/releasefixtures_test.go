@@ -32,7 +32,6 @@ import (
 	"stockade/router/history"
 	"stockade/router/httpapi"
 	"stockade/shard"
-	"stockade/shard/backup"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 	"stockade/tests/harness/proctest"
@@ -94,7 +93,7 @@ func TestReleaseFixtures(t *testing.T) {
 		t.Run(r.commit+"/backup", func(t *testing.T) {
 			withFixture(t, r.fixturePath(), func(t *testing.T, dir string, manifest *releaseManifest) {
 				node := openVirtualNode(t, r, filepath.Join(dir, "restored"))
-				driver := node.serve(t, restoreFixtureBackup(t, dir, manifest, node.Restore))
+				driver := node.serve(t, restoreFixtureBackup(t, dir, manifest, node, restoreAndResume))
 				// The replays follow in retryAll.
 				reads := slices.DeleteFunc(manifest.Calls, func(c recordedCall) bool { return c.Method != http.MethodGet })
 				expectSameResponses(driver, reads, changedFields[r.format])
@@ -105,7 +104,7 @@ func TestReleaseFixtures(t *testing.T) {
 		t.Run(r.commit+"/backup with stopped sales", func(t *testing.T) {
 			withFixture(t, r.fixturePath(), func(t *testing.T, dir string, manifest *releaseManifest) {
 				node := openVirtualNode(t, r, filepath.Join(dir, "restored"))
-				driver := node.serve(t, restoreFixtureBackup(t, dir, manifest, node.RestoreWithSalesStopped))
+				driver := node.serve(t, restoreFixtureBackup(t, dir, manifest, node, restoreWithoutResuming))
 				reenterOrderAndResumeSales(t, driver)
 				driver.finish()
 			})
@@ -113,16 +112,29 @@ func TestReleaseFixtures(t *testing.T) {
 	}
 }
 
+func restoreWithoutResuming(t *testing.T, node *shard.Node, backup io.Reader) {
+	t.Helper()
+	_, err := node.Restore(t.Context(), backup)
+	noError(t, err)
+}
+
+// restoreAndResume restores a backup that lacks nothing, and resumes sales.
+func restoreAndResume(t *testing.T, node *shard.Node, backup io.Reader) {
+	t.Helper()
+	restoreWithoutResuming(t, node, backup)
+	_, err := node.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.StopOrResumeSales, AllowsMissingOrders: true})
+	noError(t, err)
+}
+
 // restoreFixtureBackup restores the backup of an unpacked fixture, and returns the runs that can continue.
 func restoreFixtureBackup(
-	t *testing.T, dir string, manifest *releaseManifest, restore func(context.Context, io.Reader) (backup.RestoreResult, error),
+	t *testing.T, dir string, manifest *releaseManifest, node *virtualNode, restore func(*testing.T, *shard.Node, io.Reader),
 ) []*scenarioRun {
 	t.Helper()
 	file, err := os.Open(filepath.Join(dir, fixtureBackup))
 	noError(t, err)
 	defer file.Close()
-	_, err = restore(t.Context(), file)
-	noError(t, err)
+	restore(t, node.Node, file)
 	// A bulk job cannot be undone after a backup with several active shards was restored.
 	return slices.DeleteFunc(manifest.Runs, func(run *scenarioRun) bool {
 		return run.Scenario == bulkScenario || run.Scenario == datedBulkScenario || run.Scenario == importScenario
@@ -135,7 +147,7 @@ func reenterOrderAndResumeSales(t *testing.T, driver *scenarioDriver) {
 	run := &scenarioRun{Scenario: "re-entry", Prefix: "reentered-", Values: map[string]string{}, driver: driver}
 	run.create("@shoe", `{"on_hand":1}`)
 	run.reenter("@1", `"lines":[{"sku":"@shoe","quantity":1}]`)
-	run.mustSucceed("POST /v1/cluster/resume-sales", "", "")
+	run.mustSucceed("POST /v1/cluster/resume-sales?allow=missing-orders", "", "")
 }
 
 // withFixture unpacks a fixture, and calls f in virtual time at the moment when the release stopped.

@@ -85,10 +85,9 @@ func checkAllDirectoriesLost(t *testing.T) {
 		removeDataDir(t, p)
 	}
 	proctest.StartAll(t, w.nodes)
-	w.runAdminCommand(t, "cluster", "stop-sales")
 	w.runAdminCommand(t, "restore", backup, "--yes")
 	w.runAdminCommand(t, "sku", "audit", checkoutSKU)
-	w.runAdminCommand(t, "cluster", "resume-sales")
+	w.runAdminCommand(t, "cluster", "resume-sales", "--allow", "missing-orders")
 	sale.expectAllAt(t, w.nodes[0])
 	apitest.ReserveOne(t, w.nodes[0].HTTP, checkoutSKU, "after-the-restore")
 }

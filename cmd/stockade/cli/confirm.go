@@ -99,18 +99,13 @@ func printPreview(cmd *cobra.Command, preview PreviewFunc, args []string) error 
 // is written to w. If the command calls the admin API, the prompt names the cluster, because the address often comes
 // from an environment variable that the user does not see.
 func PromptForPhrase(cmd *cobra.Command, w io.Writer, phrase string) bool {
-	return Prompt(cmd, w, fmt.Sprintf("Type %q to continue: ", phrase)) == phrase
-}
-
-// Prompt is like PromptForPhrase, but asks the given question, and returns the line that the user has typed.
-func Prompt(cmd *cobra.Command, w io.Writer, question string) string {
 	fmt.Fprintln(w)
 	if cmd.Flags().Lookup("ops-url") != nil {
 		ShowTargetCluster(cmd, w)
 	}
-	fmt.Fprint(w, question)
+	fmt.Fprintf(w, "Type %q to continue: ", phrase)
 	line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
-	return strings.TrimSpace(line)
+	return strings.TrimSpace(line) == phrase
 }
 
 // ShowTargetCluster prints which cluster a command changes.

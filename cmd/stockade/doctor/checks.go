@@ -14,7 +14,6 @@ import (
 	"stockade/router/api"
 	"stockade/router/diagnose"
 	"stockade/router/httpapi/problems"
-	"stockade/shard/cluster/clusterconfig"
 )
 
 // The severity levels of a finding.
@@ -335,9 +334,8 @@ func checkSalesStopped(o *observations) []Finding {
 		return nil
 	}
 	advice, command := "Resume sales when the reason for the stop is resolved", "stockade cluster resume-sales"
-	if o.cluster.SalesStopped.By == clusterconfig.ChangedByRestore {
-		advice = "Re-enter the orders that the restored backup lacks before you resume sales, or their units can sell twice. " +
-			`Then run "stockade cluster resume-sales"`
+	if o.cluster.SalesStopped.AwaitsReentry {
+		advice = `Re-enter the orders that the restored backup lacks, and then run "stockade cluster resume-sales"`
 		command = "stockade reenter BACKUP FILE..."
 	}
 	f := newFinding(levelWarning, advice, "all sales are stopped")

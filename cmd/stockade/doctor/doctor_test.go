@@ -293,11 +293,11 @@ func TestChecks(t *testing.T) {
 
 // TestChecksHaveDistinctNames checks that the name in a row of the output identifies its check.
 func TestRemedyForStoppedSales(t *testing.T) {
-	for by, want := range map[string]string{"token maria": "stockade cluster resume-sales", "restore": "stockade reenter BACKUP FILE..."} {
+	for awaitsReentry, want := range map[bool]string{false: "stockade cluster resume-sales", true: "stockade reenter BACKUP FILE..."} {
 		o := healthyObservations(t)
-		o.cluster.SalesStopped = &api.Sales{Stopped: true, By: by}
+		o.cluster.SalesStopped = &api.Sales{Stopped: true, AwaitsReentry: awaitsReentry}
 		if found := checkSalesStopped(o); len(found) != 1 || found[0].Command != want {
-			t.Errorf("a stop by %s has the findings %+v, want the command %q", by, found, want)
+			t.Errorf("the stop %+v has the findings %+v, want the command %q", o.cluster.SalesStopped, found, want)
 		}
 	}
 }

@@ -42,4 +42,6 @@ func (l *batchLimit) recordSuccess(batchSize int, after string) {
 func (p *Postgres) maxEventsPerWrite() int { return p.batchLimit.current() }
 
 // ordersPerCorrection returns the number of orders that one transaction corrects.
-func (p *Postgres) ordersPerCorrection() int { return min(correctionBatchOrders, p.batchLimit.current()) }
+func (p *Postgres) ordersPerCorrection() int {
+	return min(correctionBatchOrders, p.batchLimit.current())
+}

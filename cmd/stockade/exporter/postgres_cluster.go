@@ -18,13 +18,20 @@ type Cluster interface {
 	// CreatedReservation reports whether this cluster created a reservation ID. Restoring a backup does not change
 	// the result.
 	CreatedReservation(ctx context.Context, id string) (bool, error)
-	// RestoredBackup returns api.Cluster.RestoredBackupAt. If that time is set, it also returns the return window.
-	RestoredBackup(ctx context.Context) (at api.Time, returnWindow time.Duration, err error)
+	// RestoredBackup describes the cluster's restore. The result is zero if the cluster reports none.
+	RestoredBackup(ctx context.Context) (Restore, error)
 	// Reservation returns the current state of a reservation, or nil if the cluster does not have it. The error has
 	// the status 403 if the token does not cover the reservation.
 	Reservation(ctx context.Context, id string) (*api.Reservation, error)
 	// LacksSKU reports whether a SKU certainly does not exist.
 	LacksSKU(ctx context.Context, sku string) (bool, error)
+}
+
+// Restore describes a cluster that was restored from a backup.
+type Restore struct {
+	BackupAt      api.Time // See api.Cluster.RestoredBackupAt.
+	ReturnWindow  time.Duration
+	AwaitsReentry bool // See api.Sales.AwaitsReentry.
 }
 
 // APICluster implements Cluster. It needs only the data port and a token with the read role, like the event stream.
@@ -58,7 +65,7 @@ func (c *APICluster) CreatedReservation(ctx context.Context, id string) (bool, e
 
 // RestoredBackup implements Cluster. It asks all nodes until one reports a restore, because a standalone router that
 // was started before the restore may not know of it.
-func (c *APICluster) RestoredBackup(ctx context.Context) (at api.Time, returnWindow time.Duration, err error) {
+func (c *APICluster) RestoredBackup(ctx context.Context) (Restore, error) {
 	var errs []error
 	nodes := c.Client.Nodes()
 	for _, node := range nodes {
@@ -71,15 +78,16 @@ func (c *APICluster) RestoredBackup(ctx context.Context) (at api.Time, returnWin
 		case err != nil:
 			errs = append(errs, err)
 		case list.RestoredBackupAt != 0 && list.ReturnsForSeconds == 0:
-			return 0, 0, errors.New("no shard has reported its return window yet")
+			return Restore{}, errors.New("no shard has reported its return window yet")
 		case list.RestoredBackupAt != 0:
-			return list.RestoredBackupAt, time.Duration(list.ReturnsForSeconds) * time.Second, nil
+			returnWindow := time.Duration(list.ReturnsForSeconds) * time.Second
+			return Restore{BackupAt: list.RestoredBackupAt, ReturnWindow: returnWindow, AwaitsReentry: list.AwaitsReentry}, nil
 		}
 	}
 	if len(errs) < len(nodes) {
-		return 0, 0, nil
+		return Restore{}, nil
 	}
-	return 0, 0, errors.Join(errs...)
+	return Restore{}, errors.Join(errs...)
 }
 
 // Reservation implements Cluster.

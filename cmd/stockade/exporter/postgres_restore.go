@@ -63,22 +63,26 @@ func (p *Postgres) correctAfterRestore(ctx context.Context) error {
 	if err := p.checkClusterIsRestored(ctx); err != nil {
 		return err
 	}
-	backupAt, returnWindow, err := p.Cluster.RestoredBackup(ctx)
+	restore, err := p.Cluster.RestoredBackup(ctx)
 	if err != nil {
 		return fmt.Errorf("read the time of the restored backup: %w", err)
 	}
-	if backupAt == 0 {
+	if restore.AwaitsReentry { // The tables may be the only record of the missing orders.
+		return waitErrorf(`the tables stay unchanged until the missing orders are re-entered: run "stockade reenter", ` +
+			`or accept their loss with "stockade cluster resume-sales --allow missing-orders"`)
+	}
+	if restore.BackupAt == 0 {
 		p.Log.Warn("cannot find orders that a restore has lost, because the new cluster reports no backup time; " +
 			"compare the tables with your order system")
 		return nil
 	}
-	changed, err := p.listChangedOrders(ctx, backupAt)
+	changed, err := p.listChangedOrders(ctx, restore.BackupAt)
 	if err != nil {
 		return fmt.Errorf("list the orders that changed after the backup: %w", err)
 	}
-	p.Log.Info("the cluster was restored from a backup; correcting the tables", "backup_at", backupAt.Time(), "orders", len(changed))
+	p.Log.Info("the cluster was restored from a backup; correcting the tables", "backup_at", restore.BackupAt.Time(), "orders", len(changed))
 	for orders := range slices.Chunk(changed, p.ordersPerCorrection()) {
-		if err := p.correctOrders(ctx, orders, returnWindow); err != nil {
+		if err := p.correctOrders(ctx, orders, restore.ReturnWindow); err != nil {
 			return fmt.Errorf("correct the tables after a restore: %w", err)
 		}
 	}

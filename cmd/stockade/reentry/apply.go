@@ -42,6 +42,8 @@ type Report struct {
 	Unresolved []Unresolved `json:"unresolved"`
 	// Paused is sorted by SKU.
 	Paused []PausedSKU `json:"paused"`
+	// MayResume is true if sales can be resumed without an override.
+	MayResume bool `json:"may_resume"`
 }
 
 // These kinds of unresolved lines were rejected by the cluster.
@@ -63,6 +65,8 @@ type run struct {
 	unpaidLeft map[string][]int // The part of Plan.unpaidBySKU that selectUnpaid has not examined.
 	isSelected []bool           // For each element of Plan.Unpaid, whether selectUnpaid has returned it.
 	report     Report
+
+	awaitsReentry bool // The cluster's api.Sales.AwaitsReentry.
 }
 
 // Apply re-enters the changes. earlierIDs has the orders that earlier runs have entered into this cluster. Apply returns
@@ -76,12 +80,16 @@ func (p *Plan) Apply(ctx context.Context, earlierIDs []OrderIDs) (*Report, []Ord
 		unpaidLeft: maps.Clone(p.unpaidBySKU),
 		isSelected: make([]bool, len(p.Unpaid)),
 		report:     Report{Canceled: []string{}, Unresolved: []Unresolved{}, Paused: []PausedSKU{}},
+
+		awaitsReentry: p.awaitedReentry,
 	}
 	for _, listed := range p.Listed {
 		r.report.Unresolved = append(r.report.Unresolved, Unresolved{Listed: listed})
 	}
 	steps := []func(context.Context) error{
-		r.increaseStock, r.reenterOrders, r.decreaseStock, r.eraseBuyers, r.pauseDoubtfulSKUs, r.checkSalesAreStopped,
+		r.markIncomplete,
+		r.increaseStock, r.reenterOrders, r.decreaseStock, r.eraseBuyers, r.pauseDoubtfulSKUs,
+		r.checkSalesAreStopped, r.markComplete,
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -91,6 +99,7 @@ func (p *Plan) Apply(ctx context.Context, earlierIDs []OrderIDs) (*Report, []Ord
 	slices.SortStableFunc(r.report.Unresolved, func(a, b Unresolved) int {
 		return cmp.Or(strings.Compare(a.Origin.File, b.Origin.File), cmp.Compare(a.Origin.Line, b.Origin.Line))
 	})
+	r.report.MayResume = !r.awaitsReentry
 	return &r.report, r.mergeIDs(earlierIDs), nil
 }
 

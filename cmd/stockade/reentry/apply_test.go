@@ -179,7 +179,7 @@ func TestSoldOutDrop(t *testing.T) {
 	expectLines(t, "the cluster", s.describe(), afterSoldOutDrop...)
 	want := &Report{
 		OrdersWithOldID: 3, OrdersWithNewID: 6, StockChanges: 2, Erasures: 1,
-		Canceled: []string{"unpaid-new", "erased"}, Unresolved: []Unresolved{}, Paused: []PausedSKU{},
+		Canceled: []string{"unpaid-new", "erased"}, Unresolved: []Unresolved{}, Paused: []PausedSKU{}, MayResume: true,
 	}
 	if !reflect.DeepEqual(report, want) {
 		t.Errorf("the report is %+v, want %+v", report, want)

@@ -170,6 +170,9 @@ func (c *fakeCluster) serve(r admin.Request) (any, *api.Problem) {
 		return serveBatch(body.Actions, c.act), nil
 	case api.ReenterRequest:
 		return serveBatch(body.Orders, c.reenter), nil
+	case api.ReentryStatus:
+		c.status.SalesStopped.AwaitsReentry = !body.Complete
+		return nil, nil
 	case api.EraseBuyerRequest:
 		return api.ErasedBuyer{}, c.erase(body.BuyerID)
 	}

@@ -40,6 +40,7 @@ type Plan struct {
 	// unpaidBySKU has indexes of Unpaid. The last one is canceled first.
 	unpaidBySKU map[string][]int
 
+	awaitedReentry   bool            // The cluster's api.Sales.AwaitsReentry before the run.
 	hasSafeReentry   bool            // The cluster has format.SafeReentry.
 	hasSeveralShards bool            // Several shards are active.
 	allowsBackorders map[string]bool // It has the SKUs of the missing orders that have a backorder limit.
@@ -67,6 +68,7 @@ func NewPlan(ctx context.Context, cluster API, changes *missing.Changes, now tim
 		keysExpireAt: startedAt.Add(timeLeft),
 		progress:     progress,
 
+		awaitedReentry:   status.SalesStopped.AwaitsReentry,
 		hasSafeReentry:   format.Version(status.Format) >= format.SafeReentry,
 		hasSeveralShards: len(diagnose.ActiveShards(status)) > 1,
 	}
@@ -85,7 +87,7 @@ func checkCluster(status *api.Cluster, backup *raftfsm.BackupHeader) error {
 	isSameBackup := status.RestoredBackupID == strconv.FormatUint(backup.BackupID, 10)
 	switch {
 	case status.RestoredBackupAt == 0:
-		return fmt.Errorf(`cluster %s was not restored from a backup: check --ops-url, or run "stockade restore --stop-sales" first`,
+		return fmt.Errorf(`cluster %s was not restored from a backup: check --ops-url, or run "stockade restore" first`,
 			status.ClusterID)
 	case status.RestoredBackupID == "":
 		return fmt.Errorf("cluster %s was restored before format 11, so it cannot identify its backup: "+
@@ -94,7 +96,7 @@ func checkCluster(status *api.Cluster, backup *raftfsm.BackupHeader) error {
 		return fmt.Errorf("cluster %s was restored from another backup, which was taken at %s or within the next hour, "+
 			"so it may have some of these changes already: pass the file that you restored", status.ClusterID, status.RestoredBackupAt)
 	case status.SalesStatus == api.SalesRestoring:
-		return errors.New(`the restore has not completed: run "stockade restore --stop-sales" again`)
+		return errors.New(`the restore has not completed: run "stockade restore" again`)
 	case status.SalesStopped == nil:
 		return errSalesNotStopped
 	case status.ReturnsForSeconds == 0:

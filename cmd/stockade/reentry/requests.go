@@ -93,11 +93,11 @@ func post(path, key string, body any) admin.Request {
 
 func skuPath(sku, suffix string) string { return "/v1/skus/" + api.SKUSegment(sku) + suffix }
 
-// sendOnce makes one attempt, and decodes the response into result.
+// sendOnce makes one attempt, and decodes the response into result, unless that is nil.
 func sendOnce(ctx context.Context, cluster API, r admin.Request, result any) error {
 	r.Header = map[string]string{"Idempotency-Key": r.Header["Idempotency-Key"], "X-Timeout-Ms": requestTimeoutMs}
 	body, err := cluster.Do(ctx, r)
-	if err == nil {
+	if err == nil && result != nil {
 		err = json.Unmarshal(body, result)
 	}
 	if err != nil {

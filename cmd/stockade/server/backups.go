@@ -26,12 +26,8 @@ func (b nodeBackups) Backup(ctx context.Context, w io.Writer, allowIncomplete bo
 }
 
 // Restore implements httpapi.Backups.
-func (b nodeBackups) Restore(ctx context.Context, r io.Reader, stopSales bool) (api.Restored, error) {
-	restore := b.node.Restore
-	if stopSales {
-		restore = b.node.RestoreWithSalesStopped
-	}
-	done, err := restore(ctx, r)
+func (b nodeBackups) Restore(ctx context.Context, r io.Reader) (api.Restored, error) {
+	done, err := b.node.Restore(ctx, r)
 	return api.Restored{
 		ClusterID: done.ClusterID, TakenAt: api.TimeOf(done.TakenAt), RestoredAt: api.TimeOf(done.FinishedAt),
 		SKUs: done.SKUs, OnHand: done.OnHandUnits, Reservations: done.OpenReservations,

@@ -66,6 +66,7 @@ class OutageTest(unittest.TestCase):
             reserving.start(reserving.shop(intercept(old.seller, crash_before_reserve)))
         old.kill(0)
         new.cli("restore", backup)
+        new.cli("cluster", "resume-sales", "--allow", "missing-orders")
         for sale in in_backup, after_backup:
             sale.cluster = new
             sale.approve()
@@ -82,7 +83,7 @@ class OutageTest(unittest.TestCase):
         paid = sale.buy()
         orders.write_text(json.dumps(old.seller.get_reservation(paid["reservation_id"])))
         old.kill(0)
-        new.cli("restore", str(backup), "--stop-sales")
+        new.cli("restore", str(backup))
         new.cli("reenter", str(backup), str(orders), "--ids", str(old.path / "ids.jsonl"))
         new.cli("cluster", "resume-sales")
         sale.cluster = new

@@ -954,6 +954,7 @@ export type ProblemCode =
   | 'sold-units'
   | 'similar-limit-group'
   | 'unknown-exclusion'
+  | 'missing-orders'
   | 'invalid-request'
   | 'path-not-found'
   | 'shipping-unknown'

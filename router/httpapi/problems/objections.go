@@ -7,7 +7,7 @@ import (
 	"stockade/router/api"
 )
 
-// objectionDefinitions defines the error code of each objection. Package plan has the conditions.
+// objectionDefinitions defines the error code of each objection. Package plan has the conditions of those about SKUs.
 var objectionDefinitions = []definition{
 	defineObjection(api.ObjectionStartInPast, "Start in the past",
 		"The change gives a scheduled, paused or ended sale a start that is more than a minute ago. Such a start keeps no buyer waiting, and usually has the wrong year.",
@@ -27,6 +27,9 @@ var objectionDefinitions = []definition{
 	defineObjection(api.ObjectionUnknownExclusion, "Excluded SKU does not exist",
 		"The field without of a bulk change has a name that no SKU has. If the name is mistyped, the change would include the SKU that you meant to exclude.",
 		"Correct the name, which is case-sensitive, or remove it from the list."),
+	defineObjection(api.ObjectionMissingOrders, "Orders may be missing",
+		"The cluster was restored from a backup, and no re-entry has found the later changes without a gap. The units of the missing orders could sell twice. Only the admin role can override this objection.",
+		"Run stockade reenter with the backup and all sources of later changes."),
 }
 
 // defineObjection returns the definition of an objection. Its advice ends with the override.

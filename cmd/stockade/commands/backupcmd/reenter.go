@@ -54,9 +54,10 @@ line. It also pauses each SKU whose stock differs from the source, and reports a
 gap in the files, even of one line. In these cases, the exit code is 1. A preview
 with --dry-run lists the gaps too, but exits with code 0.
 
-The command never resumes sales. It cannot notice that the newest file is absent or
-shortened, so compare the end that it prints with your own records. Your own list
-does not move that end.
+The command never resumes sales. "stockade cluster resume-sales" fails until a run
+has found changes after the backup, and no gap. The command cannot notice that the
+newest file is absent or shortened, so compare the end that it prints with your own
+records. Your own list does not move that end.
 
 If the command is interrupted, run it again with the same files. It applies nothing
 twice. On a terminal, it first shows a preview and asks for confirmation.`,

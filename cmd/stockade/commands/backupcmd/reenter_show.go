@@ -18,9 +18,16 @@ const maxPreviewedItems = 10
 
 // gapWarning explains a missing.KindGap. A lost order that has not shipped leaves the stock on hand unchanged, so no
 // comparison can find its SKU.
-const gapWarning = "THE FILES HAVE A GAP, so any SKU may lack orders. A gap pauses no SKU, so keep all sales stopped.\n" +
+const gapWarning = "THE FILES HAVE A GAP, so any SKU may lack orders. A gap pauses no SKU, so all sales must stay stopped.\n" +
 	"Run the command again with the missing files. If they are lost, add your own list of the orders of that period.\n" +
-	"Then repeat its pauses, policy changes and erasures from your own records, and count the SKUs whose stock changed."
+	"Then repeat its pauses, policy changes and erasures from your own records, and count the SKUs whose stock changed.\n" +
+	"The gap remains, so an administrator must then run: " + resumeWithMissingOrders
+
+// noLaterChangesWarning explains why a run without a gap has not allowed sales to resume.
+const noLaterChangesWarning = "THE FILES HAVE NO CHANGE AFTER THE BACKUP, so all sales must stay stopped.\n" +
+	"Run the command again with newer files. If the backup lacks nothing, or no such files exist, run: " + resumeWithMissingOrders
+
+const resumeWithMissingOrders = "stockade cluster resume-sales --allow " + api.ObjectionMissingOrders
 
 // sourceEnd says from where on the files of a re-entry know nothing, and which of them may lack lines unnoticed.
 type sourceEnd struct {
@@ -172,7 +179,7 @@ func onOneLine(text string) string { return lineBreakEscaper.Replace(cli.EscapeC
 
 // reenterResult is the output of "stockade reenter".
 type reenterResult struct {
-	IsComplete bool `json:"complete"` // No line is unresolved, and no SKU is paused.
+	IsComplete bool `json:"complete"` // No line is unresolved, no SKU is paused, and sales may resume.
 	*reentry.Report
 	LostWaitlist []missing.WaitlistEntry `json:"lost_waitlist_entries"`
 	IDFile       string                  `json:"id_file"`
@@ -181,7 +188,7 @@ type reenterResult struct {
 
 func newReenterResult(report *reentry.Report, changes *missing.Changes, idFile string) *reenterResult {
 	return &reenterResult{
-		IsComplete:   len(report.Unresolved) == 0 && len(report.Paused) == 0,
+		IsComplete:   len(report.Unresolved) == 0 && len(report.Paused) == 0 && report.MayResume,
 		Report:       report,
 		LostWaitlist: append([]missing.WaitlistEntry{}, changes.LostWaitlist...),
 		IDFile:       idFile,
@@ -207,6 +214,10 @@ func showReenterResult(w io.Writer, r *reenterResult) {
 	showPausedSKUs(w, r.Paused)
 	fmt.Fprintln(w)
 	if showGaps(w, listed) {
+		return
+	}
+	if !r.MayResume {
+		fmt.Fprintln(w, noLaterChangesWarning)
 		return
 	}
 	if slices.ContainsFunc(r.Paused, func(sku reentry.PausedSKU) bool { return !sku.WasPaused }) {

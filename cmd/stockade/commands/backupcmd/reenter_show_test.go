@@ -14,7 +14,7 @@ import (
 func TestGapWarnsOfOverselling(t *testing.T) {
 	for kind, wantWarning := range map[missing.Kind]bool{missing.KindGap: true, missing.KindCount: false} {
 		changes := &missing.Changes{Listed: []missing.Listed{{Kind: kind}}}
-		report := &reentry.Report{Unresolved: []reentry.Unresolved{{Listed: changes.Listed[0]}}}
+		report := &reentry.Report{Unresolved: []reentry.Unresolved{{Listed: changes.Listed[0]}}, MayResume: !wantWarning}
 		var preview, result strings.Builder
 		newReenterPreview(&reentry.Plan{Changes: changes}).show(&preview)
 		showReenterResult(&result, newReenterResult(report, changes, "ids.jsonl"))
@@ -23,8 +23,8 @@ func TestGapWarnsOfOverselling(t *testing.T) {
 				t.Errorf("the output for a %s is %q, want a warning only for a gap", kind, output)
 			}
 		}
-		if strings.Contains(result.String(), "resume") == wantWarning {
-			t.Errorf("the result for a %s is %q, want advice to resume only without a gap", kind, result.String())
+		if strings.Contains(result.String(), "--allow missing-orders") != wantWarning {
+			t.Errorf("the result for a %s is %q, want the override only for a gap", kind, result.String())
 		}
 	}
 }

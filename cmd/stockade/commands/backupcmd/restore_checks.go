@@ -23,7 +23,7 @@ import (
 	"stockade/router/api"
 )
 
-// This file has the checks that follow a restore with --stop-sales.
+// This file has the checks that follow a restore.
 
 const (
 	// placementTimeout limits the wait for the shards to reach their nodes. The command can be repeated to wait longer.
@@ -38,7 +38,7 @@ const (
 	checkProgressInterval = 5 * time.Second
 )
 
-// restoreReport is the result of a restore with --stop-sales.
+// restoreReport is the result of a restore.
 type restoreReport struct {
 	*api.Restored // It is nil if an earlier run has loaded the backup.
 

@@ -182,7 +182,7 @@ The lists lack the writes that were only on the lost disks. Take those from an
 event exporter's file, or from your own records.
 
 Next, start a new cluster (docs/operations/restore.md), and run:
-  stockade restore --stop-sales %[1]s
+  stockade restore %[1]s
   stockade reenter %[1]s %[1]s.*.jsonl
 `, wording.ShellWord(path))
 	})

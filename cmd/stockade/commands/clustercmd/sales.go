@@ -34,6 +34,10 @@ or block the data port of every node and router. Leave the nodes running.`,
 		Long: `Resume sales after "stockade cluster stop-sales". SKUs that were paused individually
 stay paused.
 
+After a restore, the command fails until "stockade reenter" has found the later
+changes without a gap. If no source has them, an administrator passes
+--allow missing-orders.
+
 If the stop has interrupted a draw, the command pauses the SKUs of that draw and
 names them, because all buyers whose turns have passed would be admitted together.
 Give them a future start with "stockade sku bulk", and then resume them.`,
@@ -43,7 +47,7 @@ Give them a future start with "stockade sku bulk", and then resume them.`,
 		cmd.Args = cobra.NoArgs
 		cli.WithAPIFlags(cmd)
 	}
-	cli.AddAllowFlag(all[1], api.ObjectionInterruptedDraw)
+	cli.AddAllowFlag(all[1], api.ObjectionInterruptedDraw, api.ObjectionMissingOrders)
 	return all
 }
 

@@ -7,6 +7,7 @@ package missing
 
 import (
 	"fmt"
+	"slices"
 
 	"stockade/raftfsm"
 	"stockade/router/api"
@@ -33,6 +34,9 @@ type Changes struct {
 	TornLines []Origin
 	// Unchecked lists the files that cannot prove that no line before or among theirs is missing, sorted by name.
 	Unchecked []string
+	// ReachesPastBackup is true if the sources have a change that the backup lacks, or the ends of "cluster recover". An empty
+	// or outdated file has no gap either, so only this field shows that the sources cover any time at all.
+	ReachesPastBackup bool
 	// EndsAt is the end of the shard whose sources end first. The sources can lack any change from that time on.
 	EndsAt api.Time
 	// MayLackNewShards is true if a split may have activated shards that have no line in the event files. A split has no event,
@@ -42,6 +46,11 @@ type Changes struct {
 	EndedUnpaid map[string]bool
 	// PausedSKUs has those of the SKUs in the other fields that were paused at the end of the sources, as far as they say.
 	PausedSKUs map[string]bool
+}
+
+// HasGap reports whether the sources may lack changes from before their end.
+func (c *Changes) HasGap() bool {
+	return slices.ContainsFunc(c.Listed, func(l Listed) bool { return l.Kind == KindGap })
 }
 
 // Origin identifies a line of a source.

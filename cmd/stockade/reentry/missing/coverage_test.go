@@ -294,3 +294,29 @@ func checkLostEvents(t *testing.T, e *export, changes *Changes) (outcome string)
 	}
 	return "gap"
 }
+
+func TestSourcesReachPastBackup(t *testing.T) {
+	f := newFixture(t)
+	for name, c := range map[string]struct {
+		content string
+		want    bool
+	}{
+		"an empty file":              {"", false},
+		"an event of the backup":     {lastEventInBackup, false},
+		"an order of the backup":     {`{"id":"$sold","lines":[{"sku":"tee","quantity":3}]}`, false},
+		"the stock of the backup":    {`{"sku":"tee","on_hand":99}`, false},
+		"an erasure":                 {`{"erased_buyer_id":"ann"}`, false},
+		"a later unpaid reservation": {lastEventInBackup + unpaidEvent(11, "reserved", "$new1", "reserved"), true},
+		"a missing order":            {`{"id":"$new1",` + twoTees + `}`, true},
+		"a restock":                  {`{"id":"delivery","change":"restock","sku":"tee","units":5}`, true},
+		"a count":                    {`{"change":"count","sku":"tee","units":1}`, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			changes, err := f.read(t, c.content)
+			check(t, err)
+			if changes.ReachesPastBackup != c.want {
+				t.Errorf("ReachesPastBackup is %t, want %t", changes.ReachesPastBackup, c.want)
+			}
+		})
+	}
+}

@@ -250,6 +250,7 @@ func (c *collector) finish() *Changes {
 	c.finishRecoveredLists()
 	c.listGaps()
 	c.finishEnd()
+	c.result.ReachesPastBackup = c.reachesPastBackup()
 	slices.Sort(c.result.Unchecked)
 	slices.SortStableFunc(c.result.Listed, func(a, b Listed) int {
 		return cmp.Or(compareOrigins(a.Origin, b.Origin), cmp.Compare(a.Kind, b.Kind))

@@ -1,0 +1,25 @@
+package clusterconfig
+
+// A restored cluster considers the units of the missing orders available. A restore therefore stops all sales, and marks
+// the stop with SalesState.AwaitsReentry. The mark belongs to the stop, so it never affects a later one.
+
+// withReentryState applies a SetReentryState change.
+func (c *Cluster) withReentryState(awaitsReentry bool) (*Cluster, error) {
+	switch {
+	case c.Sales.AwaitsReentry == awaitsReentry:
+		return c, nil
+	case !c.Sales.Generation.Stopped():
+		return nil, Reject(`cannot wait for a re-entry, because sales are not stopped: run "stockade cluster stop-sales" first`)
+	}
+	next := c.nextRevision(c.Members)
+	next.Sales.AwaitsReentry = awaitsReentry
+	return next, nil
+}
+
+// checkMayResume returns an error if a request to resume sales comes before the re-entry.
+func (c *Cluster) checkMayResume(change Change) error {
+	if c.Sales.AwaitsReentry && !change.AllowsMissingOrders {
+		return &RejectedError{AwaitsReentry: true, Reason: "the orders that the restored backup lacks have not been re-entered"}
+	}
+	return nil
+}

@@ -1,0 +1,37 @@
+package clusterconfig
+
+import (
+	"errors"
+	"testing"
+)
+
+func TestResumeWaitsForReentry(t *testing.T) {
+	var (
+		stop     = Change{Op: StopOrResumeSales, StopSales: true}
+		restore  = Change{Op: StopOrResumeSales, StopSales: true, Sales: SalesState{AwaitsReentry: true}}
+		resume   = Change{Op: StopOrResumeSales}
+		override = Change{Op: StopOrResumeSales, AllowsMissingOrders: true}
+		complete = Change{Op: SetReentryState}
+		gap      = Change{Op: SetReentryState, Sales: SalesState{AwaitsReentry: true}}
+	)
+	for name, c := range map[string]struct {
+		changes []Change
+		waits   bool
+	}{
+		"an ordinary stop":               {[]Change{stop}, false},
+		"a restore":                      {[]Change{restore}, true},
+		"a restore during a stop":        {[]Change{stop, restore}, true},
+		"a stop after a restore":         {[]Change{restore, stop}, true},
+		"a complete re-entry":            {[]Change{restore, complete}, false},
+		"a later gap":                    {[]Change{restore, complete, gap}, true},
+		"a stop long after the override": {[]Change{restore, override, stop}, false},
+	} {
+		_, err := applyAll(t, sampleCluster(), c.changes...).ApplyChange(resume)
+		if rejection, _ := errors.AsType[*RejectedError](err); c.waits != (err != nil) || err != nil && !rejection.AwaitsReentry {
+			t.Errorf("after %s, resuming returned %v, want a wait for the re-entry: %t", name, err, c.waits)
+		}
+	}
+	if _, err := sampleCluster().ApplyChange(gap); err == nil {
+		t.Error("a cluster that sells accepted the mark of a gap, want an error")
+	}
+}
