@@ -12,9 +12,9 @@ import (
 // which must keep the layout of the frames.
 type BackupStream struct {
 	ClusterID string // The ID of the cluster that was backed up.
-	// CompleteUntil is the time from which acknowledged writes may be missing. It is zero unless
-	// BackupHeader.MayBeIncomplete is set.
-	CompleteUntil time.Time
+	// TakenAt and MayBeIncomplete are those of the BackupHeader.
+	TakenAt         time.Time
+	MayBeIncomplete bool
 
 	frames   *frameReader
 	received bytes.Buffer // The bytes that frames has consumed, and that Read has not returned yet.
@@ -28,9 +28,8 @@ func NewBackupStream(r io.Reader) (*BackupStream, error) {
 		return nil, err
 	}
 	s.ClusterID = backup.Header.ClusterID
-	if backup.Header.MayBeIncomplete {
-		s.CompleteUntil = backup.Header.TakenAt
-	}
+	s.TakenAt = backup.Header.TakenAt
+	s.MayBeIncomplete = backup.Header.MayBeIncomplete
 	s.frames = backup.frames
 	return s, nil
 }

@@ -16,6 +16,7 @@ import (
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/raftfsm/events"
+	"stockade/shard/backup"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 	"stockade/shard/storage/wal"
@@ -319,7 +320,7 @@ func TestBackupFromMemory(t *testing.T) {
 		if err := outdated.Backup(t.Context(), &saved); err == nil || saved.Len() > 0 {
 			t.Fatalf("Backup wrote %d bytes and returned %v, want only an error", saved.Len(), err)
 		}
-		must(t, outdated.BackupEvenIfIncomplete(t.Context(), &saved))
+		must(t, outdated.BackupWithOptions(t.Context(), &saved, backup.Options{AllowsIncomplete: true}))
 		header, totals, err := raftfsm.VerifyBackup(&saved, nil)
 		must(t, err)
 		if !header.MayBeIncomplete || totals.OnHandUnits != shards*100 || !header.TakenAt.Before(began) {

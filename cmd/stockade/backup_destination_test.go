@@ -114,7 +114,7 @@ func TestBackupAsksNoNodeIfItCannotSave(t *testing.T) {
 	runCLI(t, "backup", path, "--ops-url", node.URL).ExpectCodeAndStderr(t, exitError, "unmounted does not exist")
 }
 
-func TestVerifyWarnsIfTheNewestBackupIsOld(t *testing.T) {
+func TestVerifyFailsIfTheNewestBackupIsOld(t *testing.T) {
 	dir := t.TempDir()
 	add := func(clusterID string, age time.Duration) string {
 		header := raftfsm.BackupHeader{ClusterID: clusterID, TakenAt: time.Now().Add(-age).UTC()}
@@ -125,9 +125,9 @@ func TestVerifyWarnsIfTheNewestBackupIsOld(t *testing.T) {
 		return path
 	}
 	old := add(lostCluster, 4*time.Hour)
-	if r := runCLI(t, "backup", "verify", dir); r.ExitCode != exitOK || !strings.Contains(r.Stderr, "more than 3 hours ago") {
-		t.Errorf("verifying a directory with an old backup returned %+v, want success and a warning", r)
-	}
+	runCLI(t, "backup", "verify", dir).ExpectCodeAndStderr(t, exitError, "more than 3h ago", "--max-age")
+	runCLI(t, "backup", "verify", dir, "--max-age", "36500d").ExpectCodeAndStderr(t, exitOK)
+	runCLI(t, "backup", "verify", old, "--max-age", "1h").ExpectCodeAndStderr(t, exitError, "more than 1h ago")
 	runCLI(t, "backup", "verify", old).ExpectCodeAndStderr(t, exitOK)
 	add(thisCluster, time.Hour)
 	runCLI(t, "backup", "verify", dir).ExpectCodeAndStderr(t, exitOK)

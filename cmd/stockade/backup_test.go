@@ -53,7 +53,11 @@ func emptyBackupWithHeader(t *testing.T, header raftfsm.BackupHeader) []byte {
 // breaks the connection.
 func serveBackup(t *testing.T, body []byte, abort bool) string {
 	t.Helper()
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost { // This is the acknowledgment.
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
 		_, _ = w.Write(body)
 		_ = http.NewResponseController(w).Flush()
 		if abort {

@@ -1,5 +1,17 @@
 package api
 
+// HeaderWillAcknowledge is the request header with which the download of a backup announces a [StoredBackup]. Its value is
+// "true". Without the header, the backup counts for monitoring as soon as it is sent.
+const HeaderWillAcknowledge = "X-Will-Acknowledge"
+
+// StoredBackup acknowledges that a downloaded backup has been stored.
+type StoredBackup struct {
+	// ClusterID is the ID of the cluster that was backed up.
+	ClusterID string `json:"cluster_id"`
+	// TakenAt is the time when the backup was taken.
+	TakenAt Time `json:"taken_at"`
+}
+
 // Restored is the response to a restore from a backup. Changes that were made between TakenAt and RestoredAt
 // are not in the restored cluster.
 type Restored struct {

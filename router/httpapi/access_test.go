@@ -151,7 +151,7 @@ func TestRoleOfEveryOperation(t *testing.T) {
 		roleStock: "change_skus count counts_batch move ship_sku",
 		roleStaff: `adjust clear_waitlist delete_sku erase_buyer import_skus patch_sku pause put_sku release reset_buyer
 			reset_buyers restock resume resume_sales stop_sales undo_change`,
-		roleAdmin: `advance_time backup drain_node handoff_shard list_tokens postpone_upgrade pprof put_token reenter remove_node
+		roleAdmin: `acknowledge_backup advance_time backup drain_node handoff_shard list_tokens postpone_upgrade pprof put_token reenter remove_node
 			replace_node restore revoke_token set_reentry_status set_returns_for split_cluster undrain_node upgrade_cluster`,
 	}
 	for _, r := range slices.Concat(allRoutes(true), allRoutes(false)) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"stockade/router"
 	"stockade/router/api"
 )
 
@@ -20,12 +21,19 @@ const streamIdleTimeout = time.Minute
 // Backups creates and restores backups of the whole cluster. Its methods return the errors of package router, or a
 // *problems.Error.
 type Backups interface {
-	// Backup fails if the backup may lack acknowledged writes, unless allowIncomplete is true.
-	Backup(ctx context.Context, w io.Writer, allowIncomplete bool) error
+	Backup(ctx context.Context, w io.Writer, options BackupOptions) error
+	// RecordBackup makes a backup count for monitoring.
+	RecordBackup(takenAt time.Time)
 	// Restore leaves all sales stopped.
 	Restore(ctx context.Context, r io.Reader) (api.Restored, error)
 	// RestoreProgress returns nil unless a call of Restore is working on a backup.
 	RestoreProgress() *api.RestoreProgress
+}
+
+// BackupOptions changes how a backup is taken.
+type BackupOptions struct {
+	AllowsIncomplete     bool // The backup may lack acknowledged writes.
+	AwaitsAcknowledgment bool // The backup counts only with a call of RecordBackup.
 }
 
 // isBackupPath reports whether a path belongs to backupRoutes.
@@ -36,19 +44,31 @@ func isBackupPath(path string) bool {
 // createBackup handles GET /v1/cluster/backup. If the backup fails after the response has begun, createBackup
 // aborts the connection, so that the client cannot mistake a partial backup for a complete one.
 func createBackup(c *call) error {
-	allowIncomplete := c.boolParam("allow_incomplete")
+	options := BackupOptions{
+		AllowsIncomplete:     c.boolParam("allow_incomplete"),
+		AwaitsAcknowledgment: c.r.Header.Get(api.HeaderWillAcknowledge) == "true",
+	}
 	if err := c.validationError(); err != nil {
 		return err
 	}
 	if err := c.Router.CheckQuorums(c.ctx); err != nil {
 		return err
 	}
-	err := c.Backups.Backup(c.ctx, c.newDownloadWriter(backupMediaType, "stockade.backup"), allowIncomplete)
+	err := c.Backups.Backup(c.ctx, c.newDownloadWriter(backupMediaType, "stockade.backup"), options)
 	if err != nil && c.status != 0 {
 		c.Log.Warn("backup aborted", "request_id", c.requestID(), "error", err)
 		panic(http.ErrAbortHandler)
 	}
 	return err
+}
+
+// acknowledgeBackup handles POST /v1/cluster/backup/stored.
+func acknowledgeBackup(c *call, body *api.StoredBackup) error {
+	if id := c.Router.ClusterConfig().ID; body.ClusterID != id {
+		return &router.Invalid{Errors: []api.FieldError{api.FieldAt("/cluster_id", "must be the ID of this cluster, which is "+id)}}
+	}
+	c.Backups.RecordBackup(body.TakenAt.Time())
+	return c.writeNoContentOrFail(nil)
 }
 
 // restoreBackup handles POST /v1/cluster/restore. A restore counts as a change of access, because the backup

@@ -21,6 +21,9 @@ import (
 // RestoreProgress implements Backups.
 func (h *harness) RestoreProgress() *api.RestoreProgress { return nil }
 
+// RecordBackup implements Backups.
+func (h *harness) RecordBackup(time.Time) {}
+
 // slowBackups takes ten minutes for a restore, and always reports its progress.
 type slowBackups struct{ *harness }
 

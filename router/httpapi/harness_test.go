@@ -279,9 +279,9 @@ func (h *fakeHealth) Ready(context.Context, bool) api.Readiness { return h.ready
 func (h *fakeHealth) RecordLoadBalancerProbe()                  {}
 
 // Backup implements Backups.
-func (h *harness) Backup(_ context.Context, w io.Writer, allowIncomplete bool) error {
+func (h *harness) Backup(_ context.Context, w io.Writer, options BackupOptions) error {
 	content := "a backup\n"
-	if allowIncomplete {
+	if options.AllowsIncomplete {
 		content = "an incomplete backup\n"
 	}
 	_, err := io.WriteString(w, content)

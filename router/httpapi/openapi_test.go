@@ -463,6 +463,7 @@ func TestOpenAPIIsServed(t *testing.T) {
 func TestOpenAPIHasEveryField(t *testing.T) {
 	for name, v := range map[string]any{
 		"ReenterRequest": api.ReenterRequest{}, "ReenterOrder": api.ReenterOrder{}, "ReentryStatus": api.ReentryStatus{},
+		"StoredBackup": api.StoredBackup{},
 		"RecentCounts": api.RecentCounts{}, "CountDifference": api.CountDifference{}, "CountDifferences": api.CountDifferences{},
 		"ActionLine": api.Line{}, "CancelShipmentRequest": api.CancelShipmentRequest{},
 		"ReserveBatchRequest": api.ReserveBatchRequest{}, "ConfirmRequest": api.ConfirmRequest{},
@@ -566,6 +567,7 @@ var validRequests = []struct{ method, path, body string }{
 	{"GET", "/v1/events", ""},
 	{"GET", "/v1/cluster", ""},
 	{"GET", "/v1/cluster/backup", ""},
+	{"POST", "/v1/cluster/backup/stored", `{"cluster_id":"another","taken_at":"2026-01-01T00:00:00Z"}`},
 	{"POST", "/v1/cluster/restore", "a backup"},
 	{"PUT", "/v1/cluster/reenter/status", `{"complete":true}`},
 	{"GET", "/v1/cluster/operations", ""},

@@ -54,8 +54,9 @@ type route struct {
 func (r *route) isAdministrative() bool { return r.role.Includes(roleStock) }
 
 // isAudited reports whether the audit log can record a request to the route. A backup changes nothing, but is included.
+// Its acknowledgment would only repeat that entry.
 func (r *route) isAudited() bool {
-	return r.isAdministrative() && (r.method != http.MethodGet || r.op == opBackup)
+	return r.isAdministrative() && (r.method != http.MethodGet || r.op == opBackup) && r.op != opAcknowledgeBackup
 }
 
 // quota returns the quota of a token's rate limit that the route's requests use. Of the actions, only those on

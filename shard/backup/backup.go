@@ -12,6 +12,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,7 @@ type Service struct {
 	cfg            Config
 	server         server
 	lastBackupTime prometheus.Gauge // The time of the last backup through this node.
+	recording      sync.Mutex       // It serializes the calls of RecordBackup.
 	runningRestore atomic.Pointer[progressTracker]
 }
 
@@ -35,7 +37,7 @@ type Service struct {
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, lastBackupTime: prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "stockade_backup_timestamp_seconds",
-		Help: "Time of the last cluster backup taken through this node, as a Unix timestamp. 0 if there has been none.",
+		Help: "Time of the last cluster backup taken through this node, as a Unix timestamp. A backup that `stockade backup` writes to a file counts once it is stored. 0 if there has been none.",
 	})}
 	if cfg.Metrics != nil {
 		cfg.Metrics.MustRegister(s.lastBackupTime)

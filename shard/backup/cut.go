@@ -12,7 +12,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/raftfsm"
-	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -29,18 +28,22 @@ const consistentCutTimeout = 30 * time.Second
 // errConsistentCutTimeout means that no consistent cut was found within consistentCutTimeout.
 var errConsistentCutTimeout = errors.New("cannot capture a consistent state because the shards are transferring stock too quickly: try again")
 
+// Options changes how a backup is taken.
+type Options struct {
+	// AllowsIncomplete accepts copies from memory that may lack acknowledged writes.
+	AllowsIncomplete bool
+	// AwaitsAcknowledgment leaves it to the caller to call RecordBackup, once the backup is stored.
+	AwaitsAcknowledgment bool
+}
+
 // Backup writes a backup of the cluster to w. After an error, the output is incomplete and a restore rejects it. A
 // *shardrpc.UnavailableError means that a shard was unavailable, and is returned before anything is written.
 func (s *Service) Backup(ctx context.Context, w io.Writer) error {
-	return s.writeBackup(ctx, w, false)
+	return s.BackupWithOptions(ctx, w, Options{})
 }
 
-// BackupEvenIfIncomplete is like Backup, but also accepts copies from memory that may lack acknowledged writes.
-func (s *Service) BackupEvenIfIncomplete(ctx context.Context, w io.Writer) error {
-	return s.writeBackup(ctx, w, true)
-}
-
-func (s *Service) writeBackup(ctx context.Context, w io.Writer, allowIncomplete bool) error {
+// BackupWithOptions is like Backup, with options.
+func (s *Service) BackupWithOptions(ctx context.Context, w io.Writer, options Options) error {
 	taken := s.cfg.Clock.Wall().UTC()
 	cut, err := s.freezeConsistentCut(ctx)
 	defer cut.close()
@@ -51,7 +54,7 @@ func (s *Service) writeBackup(ctx context.Context, w io.Writer, allowIncomplete 
 	defer stop()
 	completeUntil, mayBeIncomplete := cut.completeUntil()
 	if mayBeIncomplete {
-		if !allowIncomplete {
+		if !options.AllowsIncomplete {
 			return incompleteCopiesError(completeUntil)
 		}
 		taken = completeUntil
@@ -85,12 +88,8 @@ func (s *Service) writeBackup(ctx context.Context, w io.Writer, allowIncomplete 
 	if err := file.Close(); err != nil {
 		return fmt.Errorf("finish backup: %w", err)
 	}
-	if mayBeIncomplete {
-		return nil // Monitoring must not count this as a backup.
-	}
-	s.lastBackupTime.Set(float64(taken.Unix()))
-	if err := clusterconfig.SaveBackupTime(s.cfg.DataDir, taken); err != nil {
-		s.cfg.Log.Warn("cannot save the backup time; it will be lost when this node restarts", "error", err)
+	if !mayBeIncomplete && !options.AwaitsAcknowledgment { // Monitoring must not count an incomplete backup.
+		s.RecordBackup(taken)
 	}
 	return nil
 }

@@ -246,6 +246,11 @@ func (c *openAPIChecker) checkBackupAndRestore() {
 	const backup, restore = "GET /v1/cluster/backup", "POST /v1/cluster/restore"
 	content := string(c.expect(200, "", backup, "", "").Body)
 	c.expect(400, "invalid-request", backup, "", "", "X-Timeout-Ms: x")
+	var cluster api.Cluster
+	c.expect(200, "", "GET /v1/cluster", "", "").Decode(c.t, &cluster)
+	const stored = `{"cluster_id":%q,"taken_at":"2026-01-01T00:00:00Z"}`
+	c.expect(204, "", "POST /v1/cluster/backup/stored", "", fmt.Sprintf(stored, cluster.ClusterID))
+	c.expect(400, "invalid-request", "POST /v1/cluster/backup/stored", "", fmt.Sprintf(stored, "another"))
 	c.expect(400, "backup-damaged", restore, "", content[1:])
 	c.expect(409, "cluster-in-use", restore, "", content)
 	shards := strconv.Itoa(shard.DefaultShards)

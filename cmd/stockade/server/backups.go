@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	"stockade/raftfsm"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/httpapi"
 	"stockade/router/httpapi/problems"
 	"stockade/shard"
 	"stockade/shard/backup"
@@ -18,12 +20,12 @@ import (
 type nodeBackups struct{ node *shard.Node }
 
 // Backup implements httpapi.Backups.
-func (b nodeBackups) Backup(ctx context.Context, w io.Writer, allowIncomplete bool) error {
-	if allowIncomplete {
-		return toBackupProblem(b.node.BackupEvenIfIncomplete(ctx, w))
-	}
-	return toBackupProblem(b.node.Backup(ctx, w))
+func (b nodeBackups) Backup(ctx context.Context, w io.Writer, options httpapi.BackupOptions) error {
+	return toBackupProblem(b.node.BackupWithOptions(ctx, w, backup.Options(options)))
 }
+
+// RecordBackup implements httpapi.Backups.
+func (b nodeBackups) RecordBackup(takenAt time.Time) { b.node.RecordBackup(takenAt) }
 
 // Restore implements httpapi.Backups.
 func (b nodeBackups) Restore(ctx context.Context, r io.Reader) (api.Restored, error) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/wording"
+	"stockade/router/api"
 )
 
 // minBackupInterval is the smallest value of --every. It prevents a schedule from taking backups continuously.
@@ -39,7 +41,8 @@ PLACE, or the value of --to, is one of these destinations:
   - "-" for standard output.
 
 The command verifies the backup's checksums and its end during the download. Only
-then does the file appear, and only then are older backups deleted.
+then does the file appear. The backup then counts for monitoring, and older backups
+are deleted.
 
 The command replaces only an empty file or a backup of the same cluster. It keeps
 any other file under a name that starts with "kept-", and prints a warning. It
@@ -150,7 +153,7 @@ func (b *backupCommand) saveAndPrune(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	// A node counts a backup as taken once it has sent it, which would hide a job that can store nothing.
+	// A job that can store nothing should not make the cluster take a backup.
 	if b.destination != "-" {
 		if err := CheckDestination(b.pathFor("")); err != nil {
 			return fmt.Errorf("the backup was not saved: %w", err)
@@ -230,13 +233,13 @@ func (b *backupCommand) saveFromNodeOrRouter(cmd *cobra.Command, process *admin.
 // saveFromNode downloads one backup from a node and writes it to the destination. It returns a *downloadError if
 // the node was at fault, so that the caller can try another node.
 func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (savedBackup, error) {
-	download, err := startBackupDownload(cmd.Context(), node, b.allowsIncomplete)
+	download, err := startBackupDownload(cmd.Context(), node, b.newRequest())
 	if err != nil {
 		return savedBackup{}, err
 	}
 	defer download.close()
-	if since := download.backup.CompleteUntil; !since.IsZero() {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the backup from %s may lack writes since %s.\n", node, since.Format(time.RFC3339))
+	if download.backup.MayBeIncomplete {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the backup from %s may lack writes since %s.\n", node, download.backup.TakenAt.Format(time.RFC3339))
 	}
 	progressBar := cli.NewProgressReader(cmd, download)
 	defer progressBar.Clear()
@@ -253,7 +256,23 @@ func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (sa
 	if err := cli.SaveFileAtomically(path, progressBar, whenComplete); err != nil {
 		return savedBackup{}, fmt.Errorf("the backup was not saved: %w", err)
 	}
+	if err := download.acknowledge(cmd.Context()); err != nil {
+		cli.Warn(cmd, "the backup was saved, but monitoring will not count it, because %s has not received the acknowledgment: %v", node, err)
+	}
 	return savedBackup{path, progressBar.BytesRead, clusterID}, nil
+}
+
+// newRequest returns the request for a backup. The command cannot know whether its standard output is stored, so such a
+// backup counts when it is sent.
+func (b *backupCommand) newRequest() admin.Request {
+	request := admin.Request{Method: http.MethodGet, Path: "/v1/cluster/backup"}
+	if b.allowsIncomplete {
+		request.Query = map[string]string{"allow_incomplete": "1"}
+	}
+	if b.destination != "-" {
+		request.Header = map[string]string{api.HeaderWillAcknowledge: "true"}
+	}
+	return request
 }
 
 // pathFor returns the file for a backup of a cluster that is taken now.

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"time"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/raftfsm"
+	"stockade/router/api"
 )
 
 // backupDownload is a backup that is being streamed from a node. Read yields the whole backup.
@@ -31,11 +33,7 @@ func (e *downloadError) Unwrap() error { return e.cause }
 
 // startBackupDownload requests a backup from a node and returns as soon as the backup's header has arrived. All of
 // its errors are of type *downloadError.
-func startBackupDownload(ctx context.Context, node *admin.Client, allowIncomplete bool) (*backupDownload, error) {
-	request := admin.Request{Method: http.MethodGet, Path: "/v1/cluster/backup"}
-	if allowIncomplete {
-		request.Query = map[string]string{"allow_incomplete": "1"}
-	}
+func startBackupDownload(ctx context.Context, node *admin.Client, request admin.Request) (*backupDownload, error) {
 	body, err := node.StreamUntilSilent(ctx, request, admin.MaxDownloadSilence)
 	if err != nil {
 		return nil, &downloadError{err}
@@ -74,6 +72,24 @@ func (d *backupDownload) incompleteError(err error) error {
 	const advice = "run the command again, and if it still fails, check the node's log and any proxy in between"
 	cause := cmp.Or(d.transportErr, err)
 	return &downloadError{fmt.Errorf("%s sent an incomplete backup (%w): %s", d.nodeClient, cause, advice)}
+}
+
+// acknowledgmentTimeout limits how long a node that has stopped responding delays a backup job.
+const acknowledgmentTimeout = 10 * time.Second
+
+// acknowledge reports to the node that the backup is stored, unless it may be incomplete.
+func (d *backupDownload) acknowledge(ctx context.Context) error {
+	if d.backup.MayBeIncomplete {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, acknowledgmentTimeout)
+	defer cancel()
+	stored := api.StoredBackup{ClusterID: d.backup.ClusterID, TakenAt: api.TimeOf(d.backup.TakenAt)}
+	_, err := d.nodeClient.Do(ctx, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/backup/stored", Body: stored})
+	if admin.IsPathNotFound(err) { // Release 53c7f3d8 has counted the backup when it sent it.
+		return nil
+	}
+	return err
 }
 
 func (d *backupDownload) close() { _ = d.body.Close() }

@@ -10,12 +10,14 @@ import (
 
 	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/inspect"
+	"stockade/cmd/stockade/settings"
 	"stockade/internal/wording"
 	"stockade/raftfsm"
 	"stockade/router/diagnose"
 )
 
 func newBackupVerifyCommand() *cobra.Command {
+	maxAge := settings.DurationFlag(diagnose.MaxBackupAge)
 	cmd := &cobra.Command{
 		Use:   "verify FILE|DIR",
 		Short: "Verify a backup offline",
@@ -24,47 +26,52 @@ missing, and that the stock balances across all shards. The command does not nee
 running cluster. It needs as much memory as the largest shard.
 
 Given a directory, the command verifies the newest backup of each cluster in it.
-It warns if all of these backups are more than three hours old.
+It fails if all of these backups are older than --max-age. A single file can have
+any age, unless you pass that flag.
 
-The exit code is 1 if a backup cannot be restored or if there is no backup, so you
-can run the command as a scheduled check.`,
-		Example: "  stockade backup verify /var/backups/stockade.backup\n  stockade backup verify /var/backups",
+The exit code is 1 if a backup cannot be restored or if there is no recent backup,
+so you can run the command as a scheduled check.`,
+		Example: "  stockade backup verify /var/backups/stockade.backup\n  stockade backup verify /var/backups --max-age 26h",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if info, err := os.Stat(args[0]); err != nil || !info.IsDir() {
-				_, err := verifyFile(cmd, args[0])
-				return err
+			if maxAge <= 0 {
+				return cli.UsageErrorf(cmd, "--max-age must be positive")
 			}
-			return verifyDir(cmd, args[0])
+			verify, checksAge := verifyFile, cmd.Flags().Changed("max-age")
+			if info, err := os.Stat(args[0]); err == nil && info.IsDir() {
+				verify, checksAge = verifyDir, true
+			}
+			takenAt, err := verify(cmd, args[0])
+			if err == nil && checksAge && time.Since(takenAt) > time.Duration(maxAge) {
+				return fmt.Errorf("the newest backup in %s is intact, but was taken at %s, more than %s ago: "+
+					"repair the backup job, or raise --max-age if the job runs less often", args[0], takenAt.Format(time.RFC3339), &maxAge)
+			}
+			return err
 		},
 	}
+	cmd.Flags().Var(&maxAge, "max-age", "fail if the newest backup is older than this `DURATION`")
 	cmd.Flags().Bool("json", false, "print the backup's summary as JSON")
 	cmd.ValidArgsFunction = cli.CompleteFiles
 	return cmd
 }
 
-// verifyDir verifies the newest backup of each cluster in dir. It warns only if all of them are old, because the
+// verifyDir verifies the newest backup of each cluster in dir. It returns only the time of the newest one, because the
 // backups of a lost cluster stay in the directory.
-func verifyDir(cmd *cobra.Command, dir string) error {
+func verifyDir(cmd *cobra.Command, dir string) (newest time.Time, err error) {
 	paths, err := newestBackupPerCluster(dir)
 	if err != nil {
-		return err
+		return newest, err
 	}
-	var newest time.Time
 	for _, path := range paths {
 		takenAt, err := verifyFile(cmd, path)
 		if err != nil {
-			return err
+			return newest, err
 		}
 		if takenAt.After(newest) {
 			newest = takenAt
 		}
 	}
-	if time.Since(newest) > diagnose.MaxBackupAge {
-		cli.Warn(cmd, "the newest backup in %s was taken at %s, more than %.0f hours ago. Check that the backup job runs and succeeds.",
-			dir, newest.Format(time.RFC3339), diagnose.MaxBackupAge.Hours())
-	}
-	return nil
+	return newest, nil
 }
 
 // verifyFile reads the whole backup at path, checks it and prints a summary.
