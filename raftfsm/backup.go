@@ -63,6 +63,9 @@ type BackupHeader struct {
 	// MayBeIncomplete is true if a shard had no leader, and too few of its replicas responded to prove that its state
 	// has every acknowledged write. TakenAt is then the time from which writes may be missing.
 	MayBeIncomplete bool `json:"may_be_incomplete,omitempty"`
+	// Tokens lists the names and limits of the API tokens, in the encoding of the cluster configuration. It is empty if the
+	// cluster had no token, and in backups up to release 53c7f3d8.
+	Tokens json.RawMessage `json:"tokens,omitempty"`
 }
 
 // AnchorShards returns the number of shards that anchor SKUs. They are the shards with the lowest IDs.

@@ -9,25 +9,33 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// TestTokenSurvivesRestore registers a token of the old cluster in the restored one.
+// TestTokenSurvivesRestore registers the tokens of the old cluster in the restored one.
 func TestTokenSurvivesRestore(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	backup := filepath.Join(t.TempDir(), "a.backup")
-	useNewDevCluster(t)
+	dir, out := t.TempDir(), t.TempDir()
+	taken, recovered := filepath.Join(out, "taken.backup"), filepath.Join(out, "recovered.backup")
+	old := useNewDevCluster(t, "--data-dir", dir)
 	token := runCLI(t, "token", "create", "night_shift", "--role", "admin").Stdout
 	file := testfile.Write(t, "ops.token", token)
 	t.Setenv("STOCKADE_TOKEN", "@"+file)
-	expectPrinted(t, runCLI(t, "backup", backup), exitOK)
+	shop := testfile.Write(t, "shop.token", runCLI(t, "token", "create", "shop", "--role", "sell", "--sku-prefix", "outlet:").Stdout)
+	expectPrinted(t, runCLI(t, "backup", taken), exitOK)
+	old.stop(t, exitOK)
+	expectPrinted(t, runCLI(t, "cluster", "recover", filepath.Join(dir, "n1"), "--to", recovered, "--give-up"), exitOK)
 
 	restored := useNewDevCluster(t)
 	t.Setenv("STOCKADE_TOKEN", "")
-	expectPrinted(t, runCLI(t, "restore", backup, "--yes"), exitOK)
-	expectPrinted(t, runCLI(t, "token", "list", "--json"), exitOK, `"tokens":[]`)
+	for _, backup := range []string{taken, recovered} {
+		runCLI(t, "restore", backup, "--yes").ExpectCodeAndStderr(t, exitError, "Nothing was restored", "--role admin")
+	}
 	created := runCLI(t, "token", "create", "night_shift", "--role", "admin", "--from-file", file)
 	expectPrinted(t, created, exitOK, "night_shift  admin")
 	runCLI(t, "token", "list").ExpectCodeAndStderr(t, exitError)
 
 	t.Setenv("STOCKADE_TOKEN", "@"+file)
+	expectPrinted(t, runCLI(t, "restore", recovered, "--yes"), exitOK, "night_shift (admin), shop (sell)")
+	runCLI(t, "sku", "list", "--prefix", "outlet:", "--token", "@"+shop).ExpectCodeAndStderr(t, exitError, "stockade token create --from-file")
+	expectPrinted(t, runCLI(t, "token", "create", "shop", "--role", "sell", "--from-file", shop, "--json"), exitOK, `"sku_prefix":"outlet:"`)
 	repeated := runCLI(t, "token", "create", "night_shift", "--role", "admin", "--from-file", file, "--json")
 	expectPrinted(t, repeated, exitOK, `"name":"night_shift"`)
 	secret := strings.TrimSpace(strings.TrimPrefix(token, "stk_night_shift_"))

@@ -25,6 +25,9 @@ import (
 const (
 	missingTokenDetail = "the request requires an API token: send the header Authorization: Bearer TOKEN. An administrator can create a token with stockade token create"
 	invalidTokenDetail = "the API token is not valid: it is mistyped or was revoked"
+	// unregisteredTokenDetail replaces invalidTokenDetail after a restore.
+	unregisteredTokenDetail = "the API token is not valid: it is mistyped, was revoked, or has not been registered since the restore. " +
+		"An administrator can register a token that is still in use with stockade token create --from-file"
 )
 
 // authorize authenticates the client, applies its rate limit and checks that it may perform the operation. It
@@ -61,6 +64,9 @@ func (c *call) authenticate() error {
 		c.setHeader("Www-Authenticate", "Bearer")
 		if !c.head.Header.Has(headerAuthorization) {
 			return &problems.Error{Code: problems.Unauthorized, Detail: missingTokenDetail}
+		}
+		if c.Router != nil && c.Router.RestoredBackupAt() != 0 {
+			return &problems.Error{Code: problems.Unauthorized, Detail: unregisteredTokenDetail}
 		}
 		return &problems.Error{Code: problems.Unauthorized, Detail: invalidTokenDetail}
 	}

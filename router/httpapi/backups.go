@@ -24,8 +24,8 @@ type Backups interface {
 	Backup(ctx context.Context, w io.Writer, options BackupOptions) error
 	// RecordBackup makes a backup count for monitoring.
 	RecordBackup(takenAt time.Time)
-	// Restore leaves all sales stopped.
-	Restore(ctx context.Context, r io.Reader) (api.Restored, error)
+	// Restore leaves all sales stopped. It rejects a backup that lists API tokens, unless requiresTokens is true.
+	Restore(ctx context.Context, r io.Reader, requiresTokens bool) (api.Restored, error)
 	// RestoreProgress returns nil unless a call of Restore is working on a backup.
 	RestoreProgress() *api.RestoreProgress
 }
@@ -83,7 +83,8 @@ func restoreBackup(c *call) error {
 	connection := http.NewResponseController(c.w)
 	// A restore can take minutes, and HTTP/2 resets the stream as soon as its write deadline passes.
 	_ = connection.SetWriteDeadline(time.Time{})
-	restored, err := c.Backups.Restore(c.ctx, uploadReader{c.r.Body, connection})
+	requiresTokens := c.Access != nil && c.Access.TokensRequired()
+	restored, err := c.Backups.Restore(c.ctx, uploadReader{c.r.Body, connection}, requiresTokens)
 	if err == nil {
 		c.record.auditDetail = &restored
 	}

@@ -27,8 +27,8 @@ func (h *harness) RecordBackup(time.Time) {}
 // slowBackups takes ten minutes for a restore, and always reports its progress.
 type slowBackups struct{ *harness }
 
-func (b slowBackups) Restore(ctx context.Context, r io.Reader) (api.Restored, error) {
-	restored, err := b.harness.Restore(ctx, r)
+func (b slowBackups) Restore(ctx context.Context, r io.Reader, requiresTokens bool) (api.Restored, error) {
+	restored, err := b.harness.Restore(ctx, r, requiresTokens)
 	select {
 	case <-time.After(10 * time.Minute):
 		return restored, err

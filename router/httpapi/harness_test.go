@@ -289,7 +289,7 @@ func (h *harness) Backup(_ context.Context, w io.Writer, options BackupOptions) 
 }
 
 // Restore implements Backups.
-func (h *harness) Restore(_ context.Context, r io.Reader) (api.Restored, error) {
+func (h *harness) Restore(_ context.Context, r io.Reader, _ bool) (api.Restored, error) {
 	content, err := io.ReadAll(r)
 	if len(content) == 0 {
 		err = errors.Join(err, &problems.Error{Code: problems.BackupDamaged, Detail: "the backup is empty"})

@@ -76,6 +76,7 @@ func (s *Service) BackupWithOptions(ctx context.Context, w io.Writer, options Op
 		SalesStopped:        cluster.Sales.Generation.Stopped(),
 		ReturnWindowMS:      cluster.ReturnWindowMS,
 		MayBeIncomplete:     mayBeIncomplete,
+		Tokens:              cluster.EncodeTokensForBackup(),
 	})
 	if err != nil {
 		return fmt.Errorf("start backup: %w", err)

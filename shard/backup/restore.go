@@ -23,6 +23,7 @@ import (
 //   - The coordinator verifies the backup's contents, and closes all shards.
 //   - The cluster configuration takes over the backup's active shards and hash secret. Without the secret,
 //     idempotency keys and IDs would no longer match. The active shards get their nodes, and move there once they are open.
+//   - The configuration records the limits of the backup's API tokens, without activating any token.
 //   - The configuration takes over the backup's return window, unless an operator has already set one.
 //   - The configuration stops all sales until the missing orders are re-entered. Even a backup of a stopped cluster can
 //     lack orders, because that cluster still confirms reservations, and may have resumed.
@@ -364,6 +365,7 @@ func (r *restoreRun) applyBackupSettings() ([]byte, error) {
 		RestoreID:    r.header.BackupID,
 		BackupAt:     r.header.EarliestLogTime(),
 		BackupEnd:    r.header.LatestLogTime(),
+		Tokens:       r.header.Tokens,
 	})
 	if err != nil {
 		return nil, err

@@ -225,8 +225,12 @@ func (s *server) setHashSecret(req request) ([]byte, error) {
 	if len(req.Secret) != len([16]byte{}) {
 		return nil, errors.New("the hash secret has the wrong length")
 	}
+	tokens, err := clusterconfig.ParseRecordedTokens(req.Tokens)
+	if err != nil {
+		return nil, err
+	}
 	change := clusterconfig.BackupSettingsChange([16]byte(req.Secret), req.AnchorShards, req.WasSplit, req.SplitTo, req.BackupAt)
-	backup := clusterconfig.RestoredBackup{ID: req.RestoreID, End: req.BackupEnd}
+	backup := clusterconfig.RestoredBackup{ID: req.RestoreID, End: req.BackupEnd, Tokens: tokens}
 	changed, err := s.cfg.ChangeCluster(ctx, change.WithBackup(backup))
 	if err != nil {
 		return nil, err

@@ -59,6 +59,8 @@ type request struct {
 	BackupAt allocator.Millis `json:"BackupAt,omitzero"`
 	// BackupEnd is the result of raftfsm.BackupHeader.LatestLogTime, for opSetHashSecret.
 	BackupEnd allocator.Millis `json:"BackupEnd,omitzero"`
+	// Tokens is raftfsm.BackupHeader.Tokens, for opSetHashSecret.
+	Tokens []byte `json:"Tokens,omitempty"`
 	// Cluster is an encoded clusterconfig.Cluster, for opAdoptCluster.
 	Cluster []byte `json:"Cluster,omitempty"`
 }

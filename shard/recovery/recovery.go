@@ -206,6 +206,7 @@ func (r *Recovery) describeCut() *raftfsm.BackupHeader {
 		SplitTo:             r.Cluster.SplitTo,
 		SalesStopped:        r.Cluster.Sales.Generation.Stopped(),
 		ReturnWindowMS:      r.Cluster.ReturnWindowMS,
+		Tokens:              r.Cluster.EncodeTokensForBackup(),
 	}
 	for _, s := range r.Shards {
 		state := s.inBackup.ledger

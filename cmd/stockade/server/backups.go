@@ -28,7 +28,16 @@ func (b nodeBackups) Backup(ctx context.Context, w io.Writer, options httpapi.Ba
 func (b nodeBackups) RecordBackup(takenAt time.Time) { b.node.RecordBackup(takenAt) }
 
 // Restore implements httpapi.Backups.
-func (b nodeBackups) Restore(ctx context.Context, r io.Reader) (api.Restored, error) {
+func (b nodeBackups) Restore(ctx context.Context, r io.Reader, requiresTokens bool) (api.Restored, error) {
+	header, r := raftfsm.PeekBackupHeader(r)
+	if header != nil && len(header.Tokens) > 0 && !requiresTokens {
+		_, _ = io.Copy(io.Discard, r) // A client that is still sending would miss the response.
+		return api.Restored{}, &problems.Error{
+			Code: problems.BackupSettingsMismatch,
+			Detail: "nothing was restored, because the backup's cluster had API tokens, and anyone could use this cluster: " +
+				`run "stockade token create NAME --role admin", and restore the backup with that token`,
+		}
+	}
 	done, err := b.node.Restore(ctx, r)
 	return api.Restored{
 		ClusterID: done.ClusterID, TakenAt: api.TimeOf(done.TakenAt), RestoredAt: api.TimeOf(done.FinishedAt),

@@ -251,8 +251,8 @@ var nonRejectionDefinitions = []definition{
 	{Explanation: api.Explanation{
 		Code: BackupSettingsMismatch, Status: http.StatusConflict,
 		Title: "Backup does not match the cluster",
-		What:  "The cluster must have the same number of shards and the same retention period as the backup. Both are fixed when a cluster is created.",
-		Do:    "Create a new cluster with the settings given in the detail field, and restore into it.",
+		What:  "The cluster must have the same number of shards and the same retention period as the backup. Both are fixed when a cluster is created. If the backup lists API tokens, the cluster must also require tokens.",
+		Do:    "Follow the detail field. Create a new cluster with the given settings, or create an admin token, and then restore the backup.",
 	}},
 	{Explanation: api.Explanation{
 		Code: ClusterNotEmpty, Status: http.StatusConflict,

@@ -114,9 +114,12 @@ its owner. The shell empties that file before the command starts, so redirect to
 new file. In the example, "set -C" makes the shell reject a file that exists.
 
 With --from-file, the command registers a token that an application already has,
-for example after a restore. NAME must be the token's original name. The file holds
-no role or limits, so pass those again. The command does not print that token. It
-also accepts a token that was revoked, which then works again.`,
+for example after a restore. NAME must be the token's original name. The command
+does not print that token. It also accepts a token that was revoked, which then works
+again.
+
+After a restore, the first token under a name of the backup takes the backup's
+limits, except for those that you pass.`,
 		Example: `  (set -C; stockade token create shop --role sell > shop.token)
   stockade token create shop --role sell --from-file shop.token`,
 	}
