@@ -13,6 +13,8 @@ package main
 //	shelf_restore_test.go  destroys the cluster, restores it, and re-enters the missing changes
 //	shelf_export_test.go   runs an exporter for that re-entry, and damages its files
 //
+// shelf_procedure_test.go follows the whole manual for a restore, with the exporters of shelf_destinations_test.go.
+//
 // Each SKU has a twin, which has the same orders, and gets every document through the single routes.
 
 import (
