@@ -295,7 +295,7 @@ func (l *machineFaultRun) forgetWebhookConnection() {
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: receiver.Certificate().Raw})
 	exporter := &proctest.Process{ID: "webhook-exporter", Dir: l.t.TempDir(), Command: []string{
 		"env", "SSL_CERT_FILE=" + testfile.Write(l.t, "receiver.crt", string(certificate)),
-		proctest.CurrentBinary(l.t), "events", "--target", l.router.HTTP, "--to", receiver.URL,
+		proctest.CurrentBinary(l.t), "events", "--target", l.router.HTTP, "--to", receiver.URL, "--after", client.Oldest,
 		"--secrets", testfile.Write(l.t, "secrets", client.NewWebhookSecret()), "--state", filepath.Join(l.t.TempDir(), "state"),
 	}}
 	exporter.StartWithCleanup(l.t)

@@ -150,6 +150,9 @@ func (s *wholeSale) followEvents(t *testing.T) func() saleRecords {
 				}
 				return
 			}
+			if event.Type == api.EventConfirmed { // A webhook has the ID of the order instead.
+				event.ID = "confirmed-" + event.Data.Reservation.ID
+			}
 			mu.Lock()
 			events[event.ID] = describeEvent(t, event)
 			mu.Unlock()

@@ -45,7 +45,8 @@ func startSoakExporters(t *testing.T, cluster *secureCluster) []soakExporter {
 	secrets := testfile.Write(t, "secrets", client.NewWebhookSecret())
 	return []soakExporter{
 		start("postgres-exporter", "--to", db.URL),
-		start("webhook-exporter", "--to", webhook.URL, "--secrets", secrets, "--state", filepath.Join(t.TempDir(), "state")),
+		start("webhook-exporter", "--to", webhook.URL, "--after", client.Oldest,
+			"--secrets", secrets, "--state", filepath.Join(t.TempDir(), "state")),
 	}
 }
 
