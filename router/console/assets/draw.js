@@ -45,7 +45,6 @@ export function drawChange({draw_seconds: text, none}, sku) {
   if (text === '' && !sku?.draw_seconds) return {rules: {}, suffix: ''};
   const seconds = Number(text);
   if (seconds === 0) return {rules: {draw_seconds: null}, suffix: ', without a draw'};
-  // The server postpones a sale despite an unreachable shard, but only if the change sets nothing but the start.
   const rules = seconds === sku?.draw_seconds ? {} : {draw_seconds: seconds};
   return {rules, suffix: `, with a draw of ${units(seconds, 'second')}`};
 }
