@@ -93,8 +93,10 @@ func headingWords(heading string) string {
 	return strings.Join(strings.Fields(spaced.String()), " ")
 }
 
-// abbreviate returns the text on one line. Longer text is truncated to maxBytes, and gets an ellipsis.
+// abbreviate returns the text on one line. Longer text is truncated to maxBytes, and gets an ellipsis. Invalid bytes are
+// replaced.
 func abbreviate(text string, maxBytes int) string {
+	text = strings.ToValidUTF8(text, "\uFFFD")
 	if len(text) > maxBytes {
 		text = strings.ToValidUTF8(text[:maxBytes], "") + "…"
 	}

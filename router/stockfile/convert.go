@@ -28,7 +28,9 @@ func (t *table) convertRows() error {
 		return errorf("has no rows below the heading row")
 	}
 	skuColumn := t.columnFor("sku")
-	encodingIsAmbiguous := t.guessedEncoding != "" && t.resolveEncoding(skuColumn.cells)
+	if err := t.checkCellBytes(); err != nil {
+		return err
+	}
 	if t.columnFor("booked") != nil {
 		t.isStockadeFormat = true
 	}
@@ -47,11 +49,6 @@ func (t *table) convertRows() error {
 		t.convertRow(r, i, mapped)
 		if t.memory.err != nil {
 			return t.memory.err
-		}
-		if encodingIsAmbiguous && !isASCII(r.SKU) {
-			problem := &cellProblem{text: "but would read differently in another encoding: choose the file's encoding", hint: encodingHint}
-			r.Errors = nil
-			t.addError(r, t.problemError(skuColumn, r.SKU, problem))
 		}
 	}
 	if t.quantityOptions == nil { // Otherwise, the import would create only the untracked items.
@@ -83,14 +80,14 @@ func (t *table) convertRows() error {
 	return err
 }
 
-// cleanCells converts all stored cells to UTF-8, and removes surrounding spaces and text markers. It records which SKUs
-// had a text marker.
+// cleanCells removes surrounding spaces and text markers from all stored cells. It records which SKUs had a text
+// marker.
 func (t *table) cleanCells(skuColumn *column) {
 	// JSON and the workbooks that Stockade exports store text as it is, so an apostrophe is a part of the text.
 	hasTextMarkers := !t.isJSON && (t.separator != "" || !t.isStockadeFormat)
 	for _, c := range t.columns {
 		for i, raw := range c.cells {
-			trimmed := trimSpace(toUTF8(t.guessedEncoding, raw))
+			trimmed := trimSpace(raw)
 			cleaned := trimmed
 			if hasTextMarkers {
 				cleaned = trimSpaceAndTextMarker(trimmed)

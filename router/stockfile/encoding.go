@@ -1,9 +1,8 @@
 package stockfile
 
 import (
-	"bytes"
+	"cmp"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -11,46 +10,23 @@ import (
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/htmlindex"
 	"golang.org/x/text/encoding/ianaindex"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"stockade/router/api"
 )
 
-// maxEncodingSamples is the number of ambiguous texts that are compared in each encoding and shown to the user.
-const maxEncodingSamples = 5
+// A text file is UTF-8, unless it has a byte order mark or the caller names its encoding. Only the headings and the cells in
+// use must be valid, so a count from an older system can have any bytes in its descriptions.
 
-// codePage is a legacy encoding in which Windows, DOS or classic Mac OS saves text.
-type codePage struct {
-	name      string
-	languages string // The languages for which this encoding is the first guess, separated by spaces.
-}
+// offeredEncodings lists the encodings that File.Reading offers for a file that is not UTF-8.
+var offeredEncodings = strings.Fields(`windows-1252 windows-1250 windows-1251 windows-1253 windows-1254 windows-1255
+	windows-1256 windows-1257 shift_jis gbk big5 euc-kr macintosh ibm850 utf-8`)
 
-// codePages lists the encodings that are considered for a file that is not Unicode. The first one is the default.
-var codePages = []codePage{
-	{"windows-1252", ""},
-	{"windows-1250", "pl cs sk hu sl hr ro"},
-	{"windows-1251", "ru uk bg sr"},
-	{"windows-1253", "el"},
-	{"windows-1254", "tr"},
-	{"windows-1255", "he"},
-	{"windows-1256", "ar fa"},
-	{"windows-1257", "lt lv et"},
-	{"shift_jis", "ja"},
-	{"gbk", "zh"},
-	{"big5", ""},
-	{"euc-kr", "ko"},
-	{"macintosh", ""},
-	{"ibm850", ""},
-}
+var encodingHint = api.NewHint("encoding", "NAME")
 
-var (
-	// unambiguousLatin matches characters that have the same byte in the Western and Central European code pages. They
-	// must stand next to ASCII characters, where a letter of another script would be unlikely.
-	unambiguousLatin = regexp.MustCompile(`[A-Za-z][äöüÄÖÜßéÉáÁíÍóÓúÚçÇëËâÂîÎôÔ]{1,2}|[ÄÖÜÉÁÍÓÚÇÂÎÔäöüé]ß?[A-Za-z]|[ -~][°×–®§\x{A0}]`)
-	// nonASCIICell matches a cell that contains a character outside ASCII, before the separator is known.
-	nonASCIICell = regexp.MustCompile(`[^,;\t\n]*[^[:ascii:]][^,;\t\n]*`)
-	// garbledText matches characters that indicate decoding with the wrong encoding.
-	garbledText = regexp.MustCompile(`[\x{FFFD}\x{80}-\x{9F}\p{Co}\p{Cf}]`)
-)
+// encodingAdvice ends each message about invalid bytes.
+const encodingAdvice = `save the file as "CSV UTF-8" or .xlsx, or choose its encoding, such as windows-1252`
 
 // LookupEncoding returns the encoding with the given WHATWG or IANA name, or nil if there is none.
 func LookupEncoding(name string) encoding.Encoding {
@@ -61,123 +37,80 @@ func LookupEncoding(name string) encoding.Encoding {
 	return e
 }
 
-// toUTF8 converts text from the named encoding. An empty name means that the text is UTF-8 already.
-func toUTF8(encodingName, text string) string {
-	if encodingName != "" && !isASCII(text) {
-		text, _ = LookupEncoding(encodingName).NewDecoder().String(text) // Invalid bytes are replaced.
+// decodingReader returns a reader that converts a text file to UTF-8. It keeps the invalid bytes of a UTF-8 file.
+func (t *table) decodingReader(file io.Reader) io.Reader {
+	var decoder transform.Transformer = transform.Nop
+	name := cmp.Or(t.ExplicitParameters["encoding"], t.Charset)
+	if named := LookupEncoding(name); named != nil && named != unicode.UTF8 {
+		decoder = named.NewDecoder()
+		t.legacyEncoding = name
 	}
-	return text
+	if t.legacyEncoding != "" || t.ExplicitParameters["encoding"] != "" {
+		t.resolveAndRecordParameter("encoding", name, "taken from the charset of the request", encodingOptions("")...)
+	}
+	return transform.NewReader(file, unicode.BOMOverride(decoder))
 }
 
-func isASCII(text string) bool {
-	return !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf })
+// hasInvalidBytes reports whether a text is invalid in the file's encoding. A decoder replaces such bytes.
+func (t *table) hasInvalidBytes(text string) bool {
+	return !utf8.ValidString(text) || t.legacyEncoding != "" && strings.ContainsRune(text, utf8.RuneError)
 }
 
-// isMostlyUTF8 reports whether the text has at least as many valid multi-byte characters as invalid bytes.
-func isMostlyUTF8(text []byte) bool {
-	valid := bytes.ToValidUTF8(text, nil)
-	invalidBytes := len(text) - len(valid)
-	if invalidBytes == 0 {
-		return true
+// askForEncoding adds the encoding to File.Reading, unless it is there. It returns the words that describe the invalid sample.
+func (t *table) askForEncoding(sample string) (problem string) {
+	if !slices.ContainsFunc(t.Reading.Parts, func(p api.ImportPart) bool { return p.Parameter == "encoding" }) {
+		t.resolveAndRecordParameter("encoding", "", "the file is not UTF-8", encodingOptions(sample)...)
 	}
-	multiByte := 0
-	for _, r := range string(valid) {
-		if r >= utf8.RuneSelf {
-			multiByte++
-		}
-	}
-	return multiByte >= invalidBytes
+	return "is not valid " + cmp.Or(t.legacyEncoding, "UTF-8") + ": " + encodingAdvice
 }
 
-// decodingReader returns a reader that converts the file to UTF-8, if the options or the file's prefix determine the
-// encoding. Otherwise, it sets t.guessedEncoding and returns the file unchanged, and the cells are decoded later.
-func (t *table) decodingReader(file io.Reader, prefix []byte) io.Reader {
-	byteOrderMark := string(prefix[:min(len(prefix), 2)])
-	firstZero := bytes.IndexByte(prefix, 0)
-	var name, reason string
-	switch {
-	case byteOrderMark == "\xFE\xFF" || firstZero == 0:
-		name, reason = "utf-16be", "detected from the first bytes of the file"
-	case byteOrderMark == "\xFF\xFE" || firstZero == 1:
-		name, reason = "utf-16le", "detected from the first bytes of the file"
-	case t.ExplicitParameters["encoding"] != "" || byteOrderMark == "\xEF\xBB" || isMostlyUTF8(prefix):
-		name, reason = "utf-8", "all or most of the text is valid UTF-8"
-	case LookupEncoding(t.Charset) != nil && !strings.HasPrefix(strings.ToLower(t.Charset), "utf"):
-		name, reason = t.Charset, "taken from the charset of the request"
-	case bytes.IndexByte(prefix, '\r') >= 0 && bytes.IndexByte(prefix, '\n') < 0:
-		name, reason = "macintosh", "the file has classic Mac OS line endings"
-	default:
-		t.guessedEncoding = codePageForLanguage(t.Language)
-		return file
-	}
-	name = t.resolveAndRecordParameter("encoding", name, reason, encodingOptions(name, nil)...)
-	return LookupEncoding(name).NewDecoder().Reader(file)
-}
-
-// codePageForLanguage returns the most likely legacy encoding for a language tag such as pl-PL.
-func codePageForLanguage(tag string) string {
-	language := strings.ToLower(tag + "..")[:2] // The padding makes a tag that is too short match nothing.
-	for _, page := range codePages {
-		if strings.Contains(page.languages, language) {
-			return page.name
-		}
-	}
-	return codePages[0].name
-}
-
-// encodingOptions returns the encodings in which the samples are readable, starting with the preferred one. Each option
-// shows the decoded samples. Of several encodings with the same result, only the first is listed. Without samples, all
-// encodings are listed.
-func encodingOptions(preferred string, samples []string) (options []api.ImportOption) {
-	for _, page := range append([]codePage{{name: preferred}}, codePages...) {
-		option := api.ImportOption{Value: page.name, Result: toUTF8(page.name, strings.Join(samples, ", "))}
-		isDuplicate := slices.ContainsFunc(options, func(earlier api.ImportOption) bool {
-			return earlier == option || (samples != nil && earlier.Result == option.Result)
-		})
-		if !isDuplicate && !garbledText.MatchString(option.Result) {
-			options = append(options, option)
-		}
+// encodingOptions returns offeredEncodings, each with the text that it makes of the bytes in sample.
+func encodingOptions(sample string) (options []api.ImportOption) {
+	for _, name := range offeredEncodings {
+		text, _ := LookupEncoding(name).NewDecoder().String(sample) // Invalid bytes are replaced.
+		options = append(options, api.ImportOption{Value: name, Result: abbreviate(text, maxHeadingBytes)})
 	}
 	return options
 }
 
-// resolveEncoding checks the guessed encoding against texts from the file, and adds the encoding to File.Reading. The
-// encoding is ambiguous if a text depends on it, unless exactly one encoding yields a SKU that exists.
-func (t *table) resolveEncoding(texts []string) (isAmbiguous bool) {
-	samples := t.encodingDependentTexts(texts)
-	options := encodingOptions(t.guessedEncoding, samples)
-	if samples == nil {
-		t.resolveAndRecordParameter("encoding", t.guessedEncoding, "the file is not UTF-8, and this is the likely Windows code page", options...)
-		return false
+// checkHeadingBytes returns an error if a heading has invalid bytes. Such a column could be one that changes the quantities.
+func (t *table) checkHeadingBytes(headings ...string) error {
+	i := slices.IndexFunc(headings, t.hasInvalidBytes)
+	if i < 0 {
+		return nil
 	}
-	if t.SKUExists != nil {
-		matching := filter(options, func(option api.ImportOption) bool {
-			return slices.ContainsFunc(samples, func(sku string) bool { return t.SKUExists(toUTF8(option.Value, sku)) })
-		})
-		if len(matching) == 1 {
-			const reason = "the SKUs match existing SKUs in this encoding"
-			t.guessedEncoding = t.resolveAndRecordParameter("encoding", matching[0].Value, reason, options...)
-			return false
-		}
-	}
-	if len(options) > 0 { // Error messages show the SKUs in the first encoding in which they are readable.
-		t.guessedEncoding = options[0].Value
-	}
-	t.resolveAndRecordParameter("encoding", "", "the file is not UTF-8, and its text depends on the encoding", options...)
-	return true
+	detail := "has the heading " + quoteCell(headings[i]) + ", which " + t.askForEncoding(headings[i])
+	return Error{Detail: detail, Hint: encodingHint}
 }
 
-// encodingDependentTexts returns the first texts that could plausibly read differently in another encoding.
-func (t *table) encodingDependentTexts(texts []string) (samples []string) {
-	for _, text := range texts {
-		western := toUTF8(codePages[0].name, text)
-		hasAmbiguousCharacters := !isASCII(western) && !isASCII(unambiguousLatin.ReplaceAllString(western, ""))
-		if hasAmbiguousCharacters || western != toUTF8(t.guessedEncoding, text) {
-			samples = append(samples, text)
-		}
-		if len(samples) == maxEncodingSamples {
-			break
+// checkCellBytes rejects the rows that have invalid bytes in a mapped column, and replaces the bytes. It returns an error if
+// such a cell is alone in its row, because a subheading such as "Damaged" applies to the rows below it.
+func (t *table) checkCellBytes() error {
+	nameColumn := t.columnFor("name")
+	for _, c := range t.columns {
+		for i, cell := range c.cells {
+			if !t.hasInvalidBytes(cell) {
+				continue
+			}
+			c.cells[i] = strings.ToValidUTF8(cell, string(utf8.RuneError))
+			r := t.Rows[i]
+			if r.filledCellCount == 1 && !t.isJSON {
+				return t.checkHeadingBytes(cell)
+			}
+			if !c.isMapped() || c.Field == "name" && c != nameColumn {
+				continue
+			}
+			err := t.problemError(c, cell, &cellProblem{text: "which " + t.askForEncoding(cell), hint: encodingHint})
+			if c != nameColumn {
+				t.addError(r, err)
+				continue
+			}
+			c.cells[i] = ""
+			r.NameError = &err
+			if err := t.UseMemory(MemoryPerError); err != nil {
+				return err
+			}
 		}
 	}
-	return samples
+	return nil
 }

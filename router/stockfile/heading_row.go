@@ -21,7 +21,7 @@ func (t *table) readFirstRows(rows rowSource) (first [][]string) {
 	for _, cells := range rows {
 		bytes := memoryPerCell * len(cells)
 		for i := range cells {
-			cells[i] = trimSpaceAndTextMarker(toUTF8(t.guessedEncoding, cells[i]))
+			cells[i] = trimSpaceAndTextMarker(cells[i])
 			bytes += len(cells[i])
 		}
 		first = append(first, cells[:min(len(cells), maxColumns)])

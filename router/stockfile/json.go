@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
 
@@ -215,8 +216,8 @@ func jsonToCell(value string, kind fieldKind) string {
 	switch {
 	case value == "null", value == "false" && kind == kindText: // Odoo writes false for an empty text.
 		return ""
-	case value[0] == '"' && strings.Contains(value, `\`):
-		text, _ := jsontext.AppendUnquote(nil, value) // Invalid UTF-8 is replaced.
+	case value[0] == '"' && strings.Contains(value, `\`) && utf8.ValidString(value): // Unquoting would hide invalid bytes.
+		text, _ := jsontext.AppendUnquote(nil, value) // An unpaired surrogate is replaced.
 		return string(text)
 	case value[0] == '"':
 		return value[1 : len(value)-1]

@@ -183,7 +183,9 @@ func (t *table) checkMergeable(rows []*Row, differing []*column) *cellProblem {
 func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	r.LineNumbers = append(r.LineNumbers, other.LineNumbers...)
 	other.LineNumbers = nil
-	r.Name = cmp.Or(r.Name, other.Name)
+	if r.Name == "" && r.NameError == nil {
+		r.Name, r.NameError = other.Name, other.NameError
+	}
 	if keepFirst && r.InitialOrRestockUnits != nil && other.InitialOrRestockUnits != nil {
 		return
 	}

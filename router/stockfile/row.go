@@ -34,6 +34,9 @@ type Row struct {
 	Policy map[string]any
 	Errors []api.FieldError
 
+	// NameError is set if the name has invalid bytes. It applies only if the import stores the name.
+	NameError *api.FieldError
+
 	// SkipReason says why the row is not imported, such as "a total of other rows". It is empty for other rows.
 	SkipReason string
 

@@ -9,8 +9,6 @@ import (
 // problemConvertedToDate describes a SKU that a spreadsheet has turned into a date.
 const problemConvertedToDate = "which a spreadsheet converted to a date: format the column as text, and enter the SKU again"
 
-var encodingHint = api.NewHint("encoding", "NAME")
-
 // skuCheck recognizes a cell in the SKU column that is probably not a valid SKU.
 type skuCheck struct {
 	pattern *regexp.Regexp

@@ -27,13 +27,11 @@ var Parameters = strings.Fields("encoding separator sheet heading columns decima
 
 // Options contains the information that Read cannot get from the file itself.
 type Options struct {
-	ExplicitParameters map[string]string     // The import parameters that the caller has set, by name.
-	Charset            string                // The charset that the request declares.
-	Language           string                // The client's language, such as pl-PL. It helps to guess the encoding.
-	SKUExists          func(sku string) bool // Reports whether a SKU exists, to choose an encoding. It may be nil.
-	IsRestock          bool                  // The quantities are units received, rather than stock levels.
-	IsCount            bool                  // The quantities of existing SKUs are inventory counts.
-	NoRowLimit         bool                  // The file may have more than MaxRows rows.
+	ExplicitParameters map[string]string // The import parameters that the caller has set, by name.
+	Charset            string            // The charset that the request declares.
+	IsRestock          bool              // The quantities are units received, rather than stock levels.
+	IsCount            bool              // The quantities of existing SKUs are inventory counts.
+	NoRowLimit         bool              // The file may have more than MaxRows rows.
 
 	// FindUntracked returns those of the given SKUs that exist and are untracked. It may be nil.
 	FindUntracked func(skus []string) []string
@@ -102,7 +100,7 @@ func (t *table) read(r io.Reader) error {
 		err = t.readWorkbook(prefix, r)
 	} else {
 		whole := io.MultiReader(bytes.NewReader(prefix), r)
-		err = t.readText(t.decodingReader(whole, prefix))
+		err = t.readText(t.decodingReader(whole))
 	}
 	if err != nil {
 		return err

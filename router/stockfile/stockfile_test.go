@@ -19,7 +19,7 @@ import (
 	"stockade/router/api"
 )
 
-// readWithParameters parses a file with parameters in the form of a URL query. The names charset, language,
+// readWithParameters parses a file with parameters in the form of a URL query. The names charset,
 // delivery, existing and exists set the other options.
 func readWithParameters(data, parameters string) (*File, error) {
 	o := Options{ExplicitParameters: make(map[string]string)}
@@ -27,10 +27,10 @@ func readWithParameters(data, parameters string) (*File, error) {
 		name, value, _ := strings.Cut(pair, "=")
 		o.ExplicitParameters[name] = value
 	}
-	o.Charset, o.Language, o.IsRestock = o.ExplicitParameters["charset"], o.ExplicitParameters["language"], o.ExplicitParameters["delivery"] != ""
+	o.Charset, o.IsRestock = o.ExplicitParameters["charset"], o.ExplicitParameters["delivery"] != ""
 	o.IsCount = o.ExplicitParameters["existing"] == "count"
-	o.SKUExists = func(sku string) bool { return sku == o.ExplicitParameters["exists"] }
-	o.FindUntracked = func(skus []string) []string { return filter(skus, o.SKUExists) }
+	exists := func(sku string) bool { return sku == o.ExplicitParameters["exists"] }
+	o.FindUntracked = func(skus []string) []string { return filter(skus, exists) }
 	return Read(strings.NewReader(data), o)
 }
 
@@ -50,6 +50,8 @@ func summarize(data, parameters string) string {
 			parts = append(parts, "("+r.SKU+")")
 		case r.Errors != nil:
 			parts = append(parts, r.SKU+"! "+r.Errors[0].Detail+formatHint(r.Errors[0].Hint))
+		case r.NameError != nil:
+			parts = append(parts, r.SKU+"! name "+r.NameError.Detail)
 		default:
 			fields, _, _ := strings.Cut(string(r.AppendPatchMembers(nil)), `,"metadata":{"name"`)
 			units := formatOptional(r.InitialOrRestockUnits)
@@ -268,7 +270,7 @@ func TestJSON(t *testing.T) {
 		{"in a list that is named after them", `{"by_sku":true,"sku_list":[{"sku":"A","qty":5}]}`, "", "A=5"},
 		{"variants with a parent", `[{"sku":"T","qty":11,"variants":[{"sku":"T-S","qty":5}]},{"sku":"A","qty":1,"variants":[]}]`, "", "T-S=5; A=1"},
 		{"false for no SKU", `[{"default_code":false,"qty":7}]`, "", "! is missing"},
-		{"in a code page", "{\"sku\":\"M\xFCtze\",\"on_hand\":5}", "", "Mütze=5"},
+		{"in a code page", "{\"sku\":\"M\xFCtze\",\"on_hand\":5}", "encoding=windows-1252", "Mütze=5"},
 		{"as deep as JSON may be", `{"sku":"A","qty":5,"x":` + strings.Repeat("[", 9999) + strings.Repeat("]", 9999) + "}", "", "A=5"},
 		{"a field within", `{"items":[{"sku":"A","more":{"stock":{"left":5}}}]}`, "columns=on_hand=more.stock.left", "A=5"},
 		{"no SKU, but components", `{"on_hand":0,"components":[{"sku":"A","quantity":2}]}`, "", "! is missing"},
@@ -292,7 +294,7 @@ func TestInvalidJSONLineKeepsLineNumbers(t *testing.T) {
 	}
 }
 
-// TestCodePages checks that a SKU in a legacy encoding is either decoded correctly or reported as ambiguous.
+// TestCodePages checks that text in a legacy encoding is decoded as the caller says, and is never guessed.
 func TestCodePages(t *testing.T) {
 	in := func(name, sku string) string {
 		data, err := LookupEncoding(name).NewEncoder().String("sku;qty\r\n" + sku + ";5\r\nCUP;6\r\n")
@@ -303,19 +305,18 @@ func TestCodePages(t *testing.T) {
 	}
 	polish := in("windows-1250", "KOŁO")
 	checkExamples(t, []example{
-		{"Polish", polish, "", "KO£O! …choose the file's encoding [encoding=NAME]; CUP=6; encoding? [{windows-1252 KO£O} {windows-1250 KOŁO}]"},
-		{"the language proposes", polish, "language=pl-PL", "KOŁO! …; CUP=6; encoding? [{windows-1250 KOŁO} {windows-1252 KO£O}]"},
+		{"Polish", polish, "", "KO\uFFFDO! …not valid UTF-8… [encoding=NAME]; CUP=6; encoding? [{windows-1252 KO£O} {windows-1250 KOŁO}]"},
 		{"chosen", polish, "encoding=windows-1250", "KOŁO=5; CUP=6"},
 		{"the sender says so", polish, "charset=windows-1250", "KOŁO=5; CUP=6"},
-		{"the SKU exists", polish, "exists=KOŁO", "KOŁO=5; CUP=6"},
-		{"German needs no question", in("windows-1252", "Größe ÖL 90°"), "", "Größe ÖL 90°=5; CUP=6"},
-		{"Russian that would be German", in("windows-1251", "Д-1"), "", "Ä-1! …; CUP=6; encoding? [{windows-1252 Ä-1} {windows-1251 Д-1}]"},
-		{"Japanese", in("shift_jis", "Tシャツ"), "language=ja", "Tシャツ! …; CUP=6; encoding? [{shift_jis Tシャツ} …"},
-		{"headings", "\xC0\xF0\xF2;qty\nA;5\n", "language=ru", "the file has headings that are not UTF-8…; columns? []; encoding? [{windows-1251 Арт} …"},
-		{"a heading that is chosen", "sku;Ilo\x9C\xE6\nA;5\n", "columns=on_hand=Ilość", "the file has headings that are not UTF-8…; columns? []; encoding? …"},
+		{"wrongly chosen", polish, "encoding=gbk&charset=windows-1250", "…! …not valid gbk…; CUP=6"},
+		{"a byte order mark comes first", "\uFEFFsku;qty\nKOŁO;5\n", "encoding=windows-1250", "KOŁO=5"},
+		{"a name", "sku,qty,name\nMÜTZE,5,Mütze\nCUP,6,caf\xE9\n", "", "MÜTZE=5; CUP! name …not valid UTF-8…; encoding? …"},
+		{"an escaped name in JSON", "{\"sku\":\"A\",\"qty\":1,\"name\":\"\\\"caf\xE9\"}", "", "A! name …not valid UTF-8…; encoding? …"},
+		{"an unused column", "sku,qty,colour\nCUP,6,gr\xFCn\n", "", "CUP=6"},
+		{"a condition", "sku,qty,condition\nCUP,6,besch\xE4digt\n", "", "CUP! …not valid UTF-8…; encoding? …"},
+		{"a heading", "sku;qty;Besch\xE4digt\nA;5;1\n", "", "the file has the heading …not valid UTF-8…; encoding? [{windows-1252 Beschädigt} …"},
+		{"a subheading", "sku;qty\nBesch\xE4digt;\nA;5\n", "", "the file has the heading …; encoding? …"},
 		{"one that was replaced before", "sku,qty,name\nKÜ,5,Gr\uFFFD\uFFFDe\n", "", "KÜ=5"},
-		{"one wrong byte", "sku,qty,name\nMÜTZE,5,Mütze\nCUP,6,caf\xE9\n", "charset=iso-8859-1", "MÜTZE=5; CUP=6"},
-		{"in a SKU", "\uFEFFsku,qty\nCAF\xC9,6\n", "", "CAF\uFFFD! …invalid character…"},
 	})
 }
 
@@ -332,11 +333,16 @@ func TestEncodings(t *testing.T) {
 	windows, _ := charmap.Windows1252.NewEncoder().String(table)
 	mac, _ := charmap.Macintosh.NewEncoder().String(strings.ReplaceAll(table, "\r\n", "\r"))
 	decomposed := strings.ReplaceAll(table, "ü", "u\u0308")
-	for name, data := range map[string]string{
-		"UTF-8": table, "Windows-1252": windows, "old Mac": mac, "UTF-16": utf16Of(binary.LittleEndian), "UTF-16, big-endian": utf16Of(binary.BigEndian),
-		"UTF-16 without a mark": utf16Of(binary.LittleEndian)[2:], "decomposed": decomposed,
+	for name, file := range map[string]struct{ data, parameters string }{
+		"UTF-8":                 {table, ""},
+		"decomposed":            {decomposed, ""},
+		"UTF-16":                {utf16Of(binary.LittleEndian), ""},
+		"UTF-16, big-endian":    {utf16Of(binary.BigEndian), ""},
+		"UTF-16 without a mark": {utf16Of(binary.LittleEndian)[2:], "encoding=utf-16le"},
+		"Windows-1252":          {windows, "encoding=windows-1252"},
+		"old Mac":               {mac, "encoding=macintosh"},
 	} {
-		if got := summarize(data, ""); got != "Mütze=5" {
+		if got := summarize(file.data, file.parameters); got != "Mütze=5" {
 			t.Errorf("%s: the file was read as %q, want Mütze=5", name, got)
 		}
 	}

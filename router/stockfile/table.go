@@ -26,8 +26,8 @@ type table struct {
 	Options
 	File
 
-	// guessedEncoding is the likely encoding of the stored cells. It is empty if they are already UTF-8.
-	guessedEncoding string
+	// legacyEncoding is the encoding that the caller has named, unless that is UTF-8.
+	legacyEncoding string
 	// separator is the value of the separator parameter. It is empty for workbooks and JSON, whose cells cannot shift
 	// into the wrong column.
 	separator string
@@ -59,6 +59,13 @@ type rowSource = iter.Seq2[*Row, []string]
 func (t *table) readHeadingsAndStoreRows(sample, all rowSource) error {
 	first := t.readFirstRows(sample)
 	if err := t.readHeadings(first); err != nil {
+		return err
+	}
+	firstHeadingRow := max(0, t.lastHeadingLine-1)
+	if t.hasSubheadings {
+		firstHeadingRow--
+	}
+	if err := t.checkHeadingBytes(slices.Concat(first[firstHeadingRow:t.lastHeadingLine]...)...); err != nil {
 		return err
 	}
 	return t.storeRows(first[t.lastHeadingLine:], all)

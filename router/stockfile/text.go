@@ -58,7 +58,6 @@ func (s *textScanner) fill(size int64) {
 func (t *table) readText(in io.Reader) error {
 	s := &textScanner{in: bufio.NewReader(in), quote: `"`}
 	s.fill(2 * maxRowBytes)
-	s.buffer = strings.TrimPrefix(s.buffer, "\uFEFF")
 	text := strings.TrimSpace(s.buffer)
 	switch {
 	case s.err != nil:
@@ -67,7 +66,8 @@ func (t *table) readText(in io.Reader) error {
 		return errorf("is empty")
 	case s.looksBinary, text[0] == '<' && strings.Contains(text, "</"):
 		return errorf("is not in a supported format: extract it if it is an archive, " +
-			"or save it from a spreadsheet application as .xlsx or .csv without a password")
+			"or save it from a spreadsheet application as .xlsx or .csv without a password. " +
+			"For UTF-16 text without a byte order mark, choose the encoding utf-16le or utf-16be")
 	case jsonStart.MatchString(text):
 		if s.in != nil {
 			s.fill(math.MaxInt64)
@@ -78,15 +78,7 @@ func (t *table) readText(in io.Reader) error {
 		return ErrOneLine
 	}
 	t.resolveSeparator(s, text)
-	// If no columns are recognized, the cause may be a heading that was decoded with the wrong encoding.
-	nonASCIIHeading := strings.Clone(nonASCIICell.FindString(text[:min(len(text), 16<<10)]))
 	err := t.readHeadingsAndStoreRows(s.previewRows(t.separator, t), s.rows(t))
-	if err != nil && t.Rows == nil && t.guessedEncoding != "" && t.resolveEncoding([]string{nonASCIIHeading}) {
-		return Error{
-			Detail: "has headings that are not UTF-8, and their encoding could not be detected: choose the file's encoding",
-			Hint:   encodingHint,
-		}
-	}
 	return cmp.Or(s.err, err)
 }
 
