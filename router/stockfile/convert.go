@@ -221,6 +221,10 @@ func (r *Row) setQuantities(quantities map[string]*int64) {
 	stock := deduct(quantities["stock"], unsellable)
 	counted := deduct(quantities["counted"], unsellable)
 	previous := deduct(quantities["was"], unsellable)
+	stated := cmp.Or(quantities["available"], quantities["on_hand"], quantities["stock"], quantities["counted"], quantities["was"])
+	if stated != nil {
+		r.statedUnits = *stated
+	}
 
 	if available := quantities["available"]; available != nil {
 		r.InitialOrRestockUnits = new(*available + r.safetyStock()) // Available units do not include the safety stock.

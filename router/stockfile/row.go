@@ -82,6 +82,7 @@ type Row struct {
 	location              string
 	metadata              string // The metadata as JSON.
 	previousOnHand        *int64 // The units on hand before the count.
+	statedUnits           int64  // The quantity as the file has it, without deductions. Totals add up these numbers.
 	addedSafetyStock      int64  // The part of InitialOrRestockUnits that was added to the available units.
 	excessReserved        int64  // The reserved units beyond the row's stock. Other rows of the SKU must cover them.
 

@@ -81,7 +81,7 @@ func (t *table) reportRows() (rows []reportRow) {
 	for i, r := range t.Rows {
 		var amount int64
 		if r.InitialOrRestockUnits != nil {
-			amount = *r.InitialOrRestockUnits * amountsPerUnit
+			amount = r.statedUnits * amountsPerUnit
 		} else if r.hasInvalidQuantity && quantityIndex >= 0 {
 			digits, _ := t.parseInNotation(decimalNotation, t.columns[quantityIndex].cells[i])
 			units, _ := strconv.ParseFloat(digits, 64) // A cell that is not a number counts as 0.

@@ -69,3 +69,12 @@ func TestSubtotalsAreToldFromCoincidences(t *testing.T) {
 		}
 	}
 }
+
+// TestTotalsBesideDeductions has an item with more deducted units than stock, whose quantity stops at 0.
+func TestTotalsBesideDeductions(t *testing.T) {
+	const report = "sku,on_hand,reserved\nPumps,31,9\nP-1,4,6\nP-2,27,3\nValves,18,2\nV-1,11,2\nV-2,7,0\n"
+	checkExamples(t, []example{
+		{"subtotals", report, "sums=skip", "(Pumps); P-1=0; P-2=24; (Valves); V-1=9; V-2=7"},
+		{"a last row", "sku,on_hand,damaged\nA-1,4,6\nB-2,27,3\nC-3,5,0\nAll items,36,9\n", "sums=skip", "A-1=0; B-2=24; C-3=5; (All items)"},
+	})
+}

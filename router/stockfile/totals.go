@@ -190,9 +190,9 @@ func markVariantTotalRows(rows []*Row) {
 				break
 			}
 			variants++
-			units += *r.InitialOrRestockUnits
+			units += r.statedUnits
 		}
-		if variants > 1 && units > 0 && units == *parent.InitialOrRestockUnits {
+		if variants > 1 && units > 0 && units == parent.statedUnits {
 			parent.looksLikeTotal = true
 		}
 	}
@@ -219,7 +219,7 @@ func markRunningTotals(rows []*Row) {
 		fewestCells int    // Their smallest number of filled cells.
 	)
 	for i, r := range rows {
-		units := *r.InitialOrRestockUnits
+		units := r.statedUnits
 		hasTotalName := isSummaryName(r.SKU)
 		shape := characterClassShapeBit(r.SKU)
 		hasSpace := strings.Contains(r.SKU, " ")
@@ -314,16 +314,16 @@ func markTotalLocations(rows []*Row) {
 	unitsBySKU := make(map[string]int64)
 	rowsBySKU := make(map[string]int)
 	for _, r := range rows {
-		unitsBySKU[r.SKU] += *r.InitialOrRestockUnits
+		unitsBySKU[r.SKU] += r.statedUnits
 		rowsBySKU[r.SKU]++
 	}
 	isCandidate := make(map[string]bool)
 	isRuledOut := make(map[string]bool)
 	for _, r := range rows {
-		if rowsBySKU[r.SKU] > 2 && *r.InitialOrRestockUnits > 0 {
+		if rowsBySKU[r.SKU] > 2 && r.statedUnits > 0 {
 			isCandidate[r.location] = true
 		}
-		if unitsElsewhere := unitsBySKU[r.SKU] - *r.InitialOrRestockUnits; *r.InitialOrRestockUnits != unitsElsewhere {
+		if unitsElsewhere := unitsBySKU[r.SKU] - r.statedUnits; r.statedUnits != unitsElsewhere {
 			isRuledOut[r.location] = true
 		}
 	}
