@@ -17,16 +17,17 @@ import (
 func (r *core) StateOf(stock *Stock) *plan.State {
 	anchor := stock.Anchor
 	state := &plan.State{
-		SKU:          string(anchor.SKU),
-		Settings:     SettingsAsPatch(anchor),
-		Version:      anchor.Policy.PublicVersion(),
-		Incarnation:  anchor.Policy.Incarnation,
-		CreatedAt:    api.Time(anchor.Created),
-		UpdatedAt:    api.Time(anchor.Updated),
-		Counts:       anchor.Counts,
-		Paused:       anchor.Policy.Paused,
-		PausedSince:  r.pausedSince(anchor),
-		StoppedSince: r.SalesStoppedSince(),
+		SKU:           string(anchor.SKU),
+		Settings:      SettingsAsPatch(anchor),
+		Version:       anchor.Policy.PublicVersion(),
+		Incarnation:   anchor.Policy.Incarnation,
+		CreatedAt:     api.Time(anchor.Created),
+		UpdatedAt:     api.Time(anchor.Updated),
+		Counts:        anchor.Counts,
+		ReceivedUnits: int64(anchor.InitialAndRestocked),
+		Paused:        anchor.Policy.Paused,
+		PausedSince:   r.pausedSince(anchor),
+		StoppedSince:  r.SalesStoppedSince(),
 	}
 	if len(stock.Cut) > 0 {
 		state.Stock = stock.PlannedStock()

@@ -29,6 +29,14 @@ const (
 	ObjectionUnknownExclusion = "unknown-exclusion"
 	// ObjectionMissingOrders means that sales resume after a restore, although no re-entry has been completed.
 	ObjectionMissingOrders = "missing-orders"
+	// ObjectionMayBeCounted means that an inventory count or the initial stock may already include a delivery.
+	ObjectionMayBeCounted = "may-be-counted"
+	// ObjectionCountCreatesSKU means that an imported count names a SKU that does not exist.
+	ObjectionCountCreatesSKU = "count-creates-sku"
+	// ObjectionSimilarSKU means that an imported new SKU differs from an existing one only in case or in leading zeros.
+	ObjectionSimilarSKU = "similar-sku"
+	// ObjectionChangedSinceExport means that a row of an export would change a policy that was updated after the export.
+	ObjectionChangedSinceExport = "changed-since-export"
 )
 
 // AllowNone is the value of the parameter "allow" that overrides no objection.
@@ -44,5 +52,9 @@ func ObjectionCodes() []string {
 		ObjectionSimilarLimitGroup,
 		ObjectionUnknownExclusion,
 		ObjectionMissingOrders,
+		ObjectionMayBeCounted,
+		ObjectionCountCreatesSKU,
+		ObjectionSimilarSKU,
+		ObjectionChangedSinceExport,
 	}
 }

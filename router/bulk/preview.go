@@ -135,6 +135,8 @@ func (p *Preview) errorIfNeeded(err error) error {
 		api.ObjectionStartInPast:       plan.IsStartInPast(rules.SaleStartsAt, p.now),
 		api.ObjectionOldWaitlist:       rules.SaleStartsAt > p.now || rules.DrawSeconds != 0,
 		api.ObjectionSimilarLimitGroup: rules.LimitGroup != "",
+		// The dry run of a delivery says that it could not check the counts, so that the console can ask for a time instead.
+		api.ObjectionMayBeCounted: p.Action.Delta > 0 && !p.IsDryRun,
 	} {
 		if isPossible && !p.Allowed.Has(code) && !p.isEmergency() {
 			return err
@@ -252,7 +254,7 @@ func (p *Preview) changeOf(sku string, settings api.PatchSKURequest) (change *pl
 		change.Policy = &settings
 		return change, applyAndValidate(&p.rules, &settings) == nil
 	case a.Delta != 0:
-		change.Movement = &plan.Movement{Delta: a.Delta, HappenedAt: a.HappenedAt, AllowNegative: a.AllowNegative}
+		change.Movement = &plan.Movement{Delta: a.Delta, HappenedAt: a.HappenedAt, AllowNegative: a.AllowNegative, IsDelivery: a.Delta > 0}
 	case a.SoldBefore != 0:
 		change.Shipment = &plan.Shipment{HappenedAt: a.HappenedAt}
 	}

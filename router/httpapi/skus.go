@@ -70,9 +70,16 @@ func deleteSKU(c *call, _ *struct{}) error {
 func restockSKU(c *call, body *api.RestockRequest) error {
 	c.record.auditDetail = body
 	previous := c.readSKUForAudit()
-	result, err := c.Router.Restock(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
+	delivery, err := c.Router.DeliveryOfRestock(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
+	if err == nil && c.query.Get("allow") != "" { // A live feed means now, so only a request with the parameter is checked.
+		err = c.Router.CheckDelivery(c.ctx, c.pathArgs[0], delivery, body, c.allowed())
+	}
+	if err != nil {
+		return err
+	}
+	result, err := c.Router.RestockDelivery(c.ctx, c.pathArgs[0], delivery, body)
 	if err == nil && result.Replayed {
-		err = c.rejectIfRestockWasUndone()
+		err = c.rejectIfRestockWasUndone(delivery)
 	}
 	movement := &plan.Movement{Delta: body.Quantity, HappenedAt: body.HappenedAt}
 	result.Warning = c.describeMovement(previous, plan.Change{Movement: movement}, &result)
@@ -89,8 +96,8 @@ func (c *call) finishStockChange(previous *allocator.BucketReport, effect stockE
 
 // rejectIfRestockWasUndone returns an error if the request has replayed the restock of an import that was undone. The
 // replay would acknowledge units that the SKU does not have.
-func (c *call) rejectIfRestockWasUndone() error {
-	undone, err := c.Router.WasDeliveryUndone(c.ctx, c.pathArgs[0], c.idempotencyKey)
+func (c *call) rejectIfRestockWasUndone(delivery router.Delivery) error {
+	undone, err := c.Router.WasDeliveryUndone(c.ctx, c.pathArgs[0], delivery)
 	if !undone {
 		return err
 	}

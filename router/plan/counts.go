@@ -8,8 +8,8 @@ import (
 	"stockade/router/api"
 )
 
-// recentCountAge is how long after a count an undated movement gets a note. Paperwork is rarely later.
-const recentCountAge = 24 * time.Hour
+// recentCountAge is how long after a count an undated movement may still be one that the count includes.
+const recentCountAge = 7 * 24 * time.Hour
 
 // CountNotes say how the last inventory count of a SKU affects a movement or a shipment.
 type CountNotes struct {

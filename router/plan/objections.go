@@ -10,7 +10,8 @@ import (
 	"stockade/router/warnings"
 )
 
-// This file has the conditions of the objections to the change of one SKU. groups.go and selection.go have the others.
+// This file has the conditions of the objections to the change of one SKU. delivery.go, row.go, groups.go and selection.go
+// have the others.
 
 // recentDrawAge is how long after its end a draw may still be the one that staff are running.
 const recentDrawAge = 24 * time.Hour

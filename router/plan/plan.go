@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"time"
+
 	"stockade/allocator"
 	"stockade/internal/wording"
 	"stockade/router/api"
@@ -20,6 +22,7 @@ type Change struct {
 	EndsStop      bool // The change ends a stop of all sales.
 	Delete        bool
 
+	Row     *Row // It is nil unless the change comes from a stock file.
 	IsUndo  bool
 	Allowed Allowed
 }
@@ -40,6 +43,11 @@ type Movement struct {
 	Delta         int64
 	HappenedAt    api.Time // Zero means now.
 	AllowNegative bool     // A loss may cause a shortfall.
+
+	// IsDelivery means that the movement is a restock whose paperwork may be late, unlike that of a live feed.
+	IsDelivery bool
+	// Day is HappenedAt in the paperwork's time zone, if the delivery has only a date. Otherwise, it is zero.
+	Day time.Time
 }
 
 // Facts are the inputs of a plan besides the SKU and the change.
@@ -93,6 +101,9 @@ func For(before *State, c *Change, facts Facts) Plan {
 		p.After = before.clone()
 	}
 	p.applyParts()
+	if c.Row != nil {
+		p.objectToRow(c.Row)
+	}
 	if p.After != nil {
 		p.noteWaitlist()
 		p.checkSale(facts)

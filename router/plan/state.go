@@ -16,6 +16,8 @@ type State struct {
 	CreatedAt   api.Time
 	UpdatedAt   api.Time
 	Counts      allocator.CountState
+	// ReceivedUnits is the total of the initial stock and all restocks.
+	ReceivedUnits int64
 
 	Paused       bool
 	PausedSince  api.Time // The start of the pause, or zero if it is unknown. It is ignored unless Paused is set.

@@ -47,6 +47,9 @@ func (p *Plan) move(m *Movement) {
 		return
 	}
 	p.Count = countNotes(m.HappenedAt, p.After.Counts, p.now)
+	if m.IsDelivery {
+		p.objectToCountedDelivery(m)
+	}
 	switch stock := p.After.Stock; {
 	case stock == nil, p.Count.IncludesMovement:
 	case p.rejectIfAboveLimit(m.Delta):

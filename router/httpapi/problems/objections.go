@@ -30,6 +30,18 @@ var objectionDefinitions = []definition{
 	defineObjection(api.ObjectionMissingOrders, "Orders may be missing",
 		"The cluster was restored from a backup, and no re-entry has found the later changes without a gap. The units of the missing orders could sell twice. Only the admin role can override this objection.",
 		"Run stockade reenter with the backup and all sources of later changes."),
+	defineObjection(api.ObjectionMayBeCounted, "Delivery may already be counted",
+		"An inventory count or the initial stock of the SKU may already include the delivery. Its units would then be on sale twice.",
+		"Give the time at which the delivery arrived. If the detail says that a time cannot settle the question, leave out a delivery that the stock includes."),
+	defineObjection(api.ObjectionCountCreatesSKU, "Count names an unknown SKU",
+		"A row of an imported count names a SKU that does not exist. If the name is mistyped, the row would put a second stock on sale, and the real SKU would not be counted.",
+		"Correct the name, which is case-sensitive."),
+	defineObjection(api.ObjectionSimilarSKU, "New SKU resembles an existing one",
+		"A row would create a SKU whose name differs from that of an existing SKU only in case or in leading zeros. Spreadsheets and ERPs often change names in this way.",
+		"Spell the name like that of the existing SKU. In a spreadsheet, format the column as text."),
+	defineObjection(api.ObjectionChangedSinceExport, "SKU has changed since the export",
+		"A row of an export differs from the policy of its SKU, and that SKU was updated after the export. The row could revert the update.",
+		"Delete the row if you have not edited it. Otherwise, export the SKU again, and repeat your edit."),
 }
 
 // defineObjection returns the definition of an objection. Its advice ends with the override.

@@ -1,0 +1,54 @@
+package plan
+
+import (
+	"cmp"
+	"time"
+
+	"stockade/router/api"
+	"stockade/router/policy"
+	"stockade/router/warnings"
+)
+
+// Row describes the row of a stock file from which a change comes.
+type Row struct {
+	IsCount bool // The file is an inventory count.
+	// SimilarSKU is an existing SKU that the file does not name, and that differs from the row's only in case or in leading
+	// zeros. It is empty if there is none.
+	SimilarSKU string
+	ExportedAt api.Time       // It is zero unless the row is from an export.
+	Zone       *time.Location // The time zone of the file.
+}
+
+// IsOutdated reports whether a SKU was updated after its row was exported. A difference between the two may then be that
+// update, instead of an edit of the row.
+func (r *Row) IsOutdated(sku *State) bool { return r.ExportedAt != 0 && sku.UpdatedAt > r.ExportedAt }
+
+// maxQuotedPatchBytes limits the part of a policy change that an objection quotes, because metadata can be large.
+const maxQuotedPatchBytes = 200
+
+// objectToRow objects to a row that probably means an existing SKU, or that could revert a later update.
+func (p *Plan) objectToRow(row *Row) {
+	sku := p.Change.SKU
+	if p.Before == nil && row.SimilarSKU != "" {
+		p.object(api.ObjectionSimilarSKU, "The new SKU %s differs from the existing SKU %s only in case or in leading zeros, "+
+			"and would put a second stock on sale. Spell it like the existing SKU.", sku, row.SimilarSKU)
+	}
+	if p.Before == nil && row.IsCount {
+		p.object(api.ObjectionCountCreatesSKU, "SKU %s does not exist, so the count would create it and put its units on sale. "+
+			"If its name is mistyped, correct it.", sku)
+	}
+	if p.Before != nil && p.Change.Policy != nil && row.IsOutdated(p.Before) {
+		p.object(api.ObjectionChangedSinceExport, "SKU %s was updated at %s, after its row was exported, and the row could "+
+			"revert that update with %.*s. Delete the row if you have not edited it. Otherwise, export the SKU again.",
+			sku, p.formatTime(p.Before.UpdatedAt), maxQuotedPatchBytes, policy.Diff(&p.Before.Settings, p.Change.Policy))
+	}
+}
+
+// formatTime formats a time for an objection, in the zone of the change's file or else in UTC.
+func (p *Plan) formatTime(at api.Time) string {
+	var zone *time.Location
+	if p.Change.Row != nil {
+		zone = p.Change.Row.Zone
+	}
+	return warnings.FormatTime(at, cmp.Or(zone, time.UTC))
+}
