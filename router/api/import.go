@@ -32,7 +32,7 @@ const (
 // ImportResult is the result of importing one row.
 type ImportResult struct {
 	// Line is the row's line number in the file, starting at 1. If several rows were summed, this is the line
-	// number of the first one.
+	// number of the first one. It is 0 for a SKU that the file omits, and that the parameter missing sets to 0.
 	Line int `json:"line"`
 	// SKU is the SKU in the row.
 	SKU string `json:"sku,omitempty"`
@@ -74,7 +74,7 @@ type ImportResult struct {
 	// CountDifference is set if stock has moved since the row's count, so that After differs from the counted quantity.
 	CountDifference *CountDifference `json:"count_difference,omitempty"`
 	// RecentCountAt is the time of the SKU's last count. It is set only if the row is a restock without a time, and if
-	// that count was in the last 24 hours.
+	// that count was in the last seven days.
 	RecentCountAt Time `json:"recent_count_at,omitzero"`
 	// LastCountedAt is like RecentCountAt, for a count of any age.
 	LastCountedAt Time `json:"last_counted_at,omitzero"`
@@ -117,13 +117,12 @@ const (
 	ImportWarningUntracked = "untracked"
 	// ImportWarningStillTracked means that a SKU is tracked although a column marks it as not tracked.
 	ImportWarningStillTracked = "still-tracked"
-	// ImportWarningAvailableEdited means that the column "available" of an export was edited, which has no effect
-	// on an existing SKU.
+	// ImportWarningAvailableEdited is no longer reported. The row is now rejected.
 	ImportWarningAvailableEdited = "available-edited"
 	// ImportWarningQuantityNotApplied means that the quantity of a row was not used, although it differs from the stock
 	// of its SKU or would have added to it.
 	ImportWarningQuantityNotApplied = "quantity-not-applied"
-	// ImportWarningSimilarSKU means that a new SKU differs from an existing SKU only in case.
+	// ImportWarningSimilarSKU is no longer reported. The row now meets [ObjectionSimilarSKU].
 	ImportWarningSimilarSKU = "similar-sku"
 	// ImportWarningPossiblyAlteredSKU means that the program that wrote the file may have changed a new SKU, by storing
 	// it as a number or by escaping it for HTML.
@@ -138,14 +137,16 @@ const (
 	ImportWarningOldWaitlist = "old-waitlist"
 	// ImportWarningWaitlistServedFirst means that the import adds units to SKUs that have a waitlist.
 	ImportWarningWaitlistServedFirst = "waitlist-served-first"
-	// ImportWarningRecentCount means that a restock has no time, although its SKU was counted in the last 24 hours.
+	// ImportWarningRecentCount is no longer reported. The row now meets [ObjectionMayBeCounted].
 	ImportWarningRecentCount = "recent-count"
 	// ImportWarningIncludedInCount means that a restock leaves the stock on hand unchanged, because a later count has
 	// already included its units.
 	ImportWarningIncludedInCount = "included-in-count"
-	// ImportWarningUntimedCount means that a restock may have come before a count that had only a book inventory. Such a
-	// count cannot include a restock that is reported later.
+	// ImportWarningUntimedCount is no longer reported. The row now meets [ObjectionMayBeCounted].
 	ImportWarningUntimedCount = "untimed-count"
+	// ImportWarningPolicyNotApplied means that a row of an export differs from a policy that was updated after the export.
+	// The import does not update policies, so the SKU keeps its own.
+	ImportWarningPolicyNotApplied = "policy-not-applied"
 	// ImportWarningShippedIgnored means that the parameter shipped does not apply to a SKU with committed units, because
 	// the SKU has reported shipments.
 	ImportWarningShippedIgnored = "shipped-ignored"
@@ -176,6 +177,11 @@ type ImportSummary struct {
 	Refused int `json:"refused"`
 	// PartlyApplied is the number of rows in Refused that have changed their SKUs in part. Changes includes these rows.
 	PartlyApplied int `json:"partly_applied,omitzero"`
+	// Omitted is the number of tracked SKUs that an inventory count does not name. With the parameter missing, each of them
+	// is also among the rows. Omitted is nil for other imports, and if the SKUs could not be listed.
+	Omitted *int `json:"omitted,omitempty"`
+	// DatedToday is the number of deliveries that have only today's date. A count of today that is entered later includes them.
+	DatedToday int `json:"dated_today,omitzero"`
 
 	// Units is the total initial stock of all new SKUs.
 	Units int64 `json:"units"`
@@ -205,7 +211,7 @@ type ImportSummary struct {
 	RecountShipments *ShipmentReport `json:"recount_shipments,omitempty"`
 	// CountDifferences explains the counts that leave another quantity than the file has. It is nil if there are none.
 	CountDifferences *CountDifferences `json:"count_differences,omitempty"`
-	// RecentCounts describes the rows that have the warning [ImportWarningRecentCount]. It is nil if there are none.
+	// RecentCounts describes the rows that have [ImportResult.RecentCountAt]. It is nil if there are none.
 	RecentCounts *RecentCounts `json:"recent_counts,omitempty"`
 	// LastCount is the latest count of the SKUs whose restock has no time. It is nil if there is none.
 	LastCount *LastCount `json:"last_count,omitzero"`
@@ -262,9 +268,13 @@ type ImportReason struct {
 	Detail string `json:"detail"`
 	// Hint names the import parameters that Detail refers to.
 	Hint *Hint `json:"hint,omitempty"`
+	// MatchesFile reports that the SKUs of the group exist exactly as their rows would create them, for example because
+	// an earlier attempt has created them.
+	MatchesFile bool `json:"matches_file,omitzero"`
 	// Count is the number of rows in the group.
 	Count int `json:"count"`
-	// Lines contains the line numbers of the rows, such as "3, 7-12". A long list is truncated.
+	// Lines contains the line numbers of the rows, such as "3, 7-12". A long list is truncated. Lines is empty
+	// for the SKUs that the file omits.
 	Lines string `json:"lines"`
 }
 
@@ -289,7 +299,7 @@ type ImportPart struct {
 	// parameter.
 	Asked bool `json:"asked,omitzero"`
 	// Doubtful reports whether another reading is plausible and would change the stock of some SKUs. The import
-	// uses the first option and reports a warning, so an interactive client should ask before it imports. To
+	// rejects the rows that would put units on sale, so an interactive client should ask before it imports. To
 	// choose an option, set the parameter to its value. If your request already has columns, append the value after
 	// a comma.
 	Doubtful bool `json:"doubtful,omitzero"`

@@ -26,7 +26,7 @@ type importReverter struct {
 func (r importReverter) key() string { return r.job.header.Fingerprint }
 
 func (r importReverter) delivery(s *step) router.Delivery {
-	return router.Delivery{Reference: r.job.header.Reference, Revision: s.Row.DeliveryRevision}
+	return router.Delivery{Reference: r.job.header.Reference, Revision: s.Row.DeliveryRevision, HasUpperCaseKey: s.Row.HasUpperCaseKey}
 }
 
 // oppositeOfDelivery returns the adjustment that reverts the restock of a row.

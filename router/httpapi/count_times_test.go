@@ -3,10 +3,8 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
@@ -106,39 +104,6 @@ func TestUneditedExportChangesNoStock(t *testing.T) {
 			if got := h.stockLevels(sku).OnHand; got != want {
 				t.Errorf("after the import with %s, %s has %d on hand, want %d", query, sku, got, want)
 			}
-		}
-	}
-}
-
-// TestExportTimeDatesCounts reports a restock after the import, although the restock arrived before the export. Only a
-// count with a time includes that restock.
-func TestExportTimeDatesCounts(t *testing.T) {
-	exportTime := regexp.MustCompile(`(?m)\d{4}-\d\d-\d\dT[\d:.]+Z,true\b`)
-	h, second := newCountHarness(t)
-	now := api.Time(h.shards.LogTime) // The router's own clock does not follow that of the fake shards.
-	for _, tc := range []struct {
-		sku, exportedAt string
-		want            int64
-	}{
-		{"recent", now.String(), 15},
-		{"expired", api.TimeOf(now.Time().Add(-73 * time.Hour)).String(), 20},
-		{"reformatted", "11/27/26 8:00", 20},
-		{"empty", "", 20},
-	} {
-		h.createSKU(tc.sku, 10)
-		h.createSKU(tc.sku+"-unedited", 4)
-		export := string(h.do("GET", "/v1/skus?prefix="+tc.sku, "", "Accept: text/csv").wantStatus(http.StatusOK).body)
-		if got := len(exportTime.FindAllString(export, -1)); got != 2 {
-			t.Fatalf("%d rows end with the export time, want 2:\n%s", got, export)
-		}
-		edited := strings.Replace(exportTime.ReplaceAllString(export, tc.exportedAt+",true"), ",10,10,", ",10,15,", 1)
-		if got := h.importFile("existing=count", edited); got.Changed != 1 || got.Same != 1 {
-			t.Fatalf("%s: the import returned %+v, want one changed and one unchanged row", tc.sku, got)
-		}
-		restock := fmt.Sprintf(`{"quantity":5,"happened_at":"%sZ"}`, second)
-		h.do("POST", "/v1/skus/"+tc.sku+"/restock", restock, "Idempotency-Key: r").wantStatus(http.StatusOK)
-		if got := h.stockLevels(tc.sku).OnHand; got != tc.want {
-			t.Errorf("%s: %d on hand, want %d", tc.sku, got, tc.want)
 		}
 	}
 }

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 
@@ -33,22 +32,25 @@ func (h *harness) wantMugsOnHand(when string, want int64) {
 	}
 }
 
+// allowCounted lets a delivery precede the creation of its SKU.
+const allowCounted = "allow=" + api.ObjectionMayBeCounted
+
 // datedTools report that 20 mugs have arrived or that 4 were lost, and return the change to undo.
 var datedTools = map[string]struct {
 	delta  int64
 	report func(h *harness, at string) api.BulkResult
 }{
 	"bulk restock": {20, func(h *harness, at string) api.BulkResult {
-		return h.postBulk("", `{"skus":["mug"],"delta":20,"happened_at":"`+at+`"}`, jobKey)
+		return h.postBulk("?"+allowCounted, `{"skus":["mug"],"delta":20,"happened_at":"`+at+`"}`, jobKey)
 	}},
 	"bulk loss": {-4, func(h *harness, at string) api.BulkResult {
 		return h.postBulk("", `{"skus":["mug"],"delta":-4,"allow_negative":true,"happened_at":"`+at+`"}`, jobKey)
 	}},
 	"import with the parameter": {20, func(h *harness, at string) api.BulkResult {
-		return h.importForUndo(asDelivery+"&happened_at="+at, "sku,on_hand\nmug,20\n")
+		return h.importForUndo(allowCounted+"&"+asDelivery+"&happened_at="+at, "sku,on_hand\nmug,20\n")
 	}},
 	"import with the column": {20, func(h *harness, at string) api.BulkResult {
-		return h.importForUndo(asDelivery+"&happened_at="+h.moment(), "sku,on_hand,happened_at\nmug,20,"+at+"\n")
+		return h.importForUndo(allowCounted+"&"+asDelivery+"&happened_at="+h.moment(), "sku,on_hand,happened_at\nmug,20,"+at+"\n")
 	}},
 }
 
@@ -133,15 +135,14 @@ func TestDatedDeliveryOfNewSKU(t *testing.T) {
 	}
 }
 
-func TestMovementWarnsOfUntimedCount(t *testing.T) {
+func TestLossNotesAnUntimedCount(t *testing.T) {
 	h := newHarness(t)
 	before := h.moment()
 	h.recordCount("mug", "count", 30, 10)
-	for at, warns := range map[string]bool{before: true, h.moment(): false} {
-		s := h.importFile(asDelivery+"&dry_run=1&happened_at="+at, "sku,on_hand\nmug,20\n")
-		result := h.postBulk("?dry_run=1", `{"skus":["mug"],"delta":20,"happened_at":"`+at+`"}`, jobKey)
-		if slices.Contains(codesOfWarnings(&s), api.ImportWarningUntimedCount) != warns || (result.UntimedCounts == 1) != warns {
-			t.Errorf("for %s, the dry runs returned %+v and %+v, want a warning to be %t", at, s.Warnings, result, warns)
+	for at, want := range map[string]int{before: 1, h.moment(): 0} {
+		result := h.postBulk("?dry_run=1", `{"skus":["mug"],"delta":-2,"happened_at":"`+at+`"}`, jobKey)
+		if result.UntimedCounts != want || result.Objections != nil {
+			t.Errorf("for %s, the dry run returned %+v, want %d untimed counts and no objection", at, result, want)
 		}
 	}
 }
@@ -212,7 +213,7 @@ func TestIncludedLossCausesNoShortfall(t *testing.T) {
 	}
 }
 
-func TestUndatedMovementWarnsOfRecentCount(t *testing.T) {
+func TestUndatedMovementNotesRecentCount(t *testing.T) {
 	h := newHarness(t)
 	countedAt := h.moment()
 	h.countMugs(30, countedAt)
@@ -222,24 +223,24 @@ func TestUndatedMovementWarnsOfRecentCount(t *testing.T) {
 		t.Errorf("last_counted_at is %v, want %s", sku.LastCountedAt, countedAt)
 	}
 
-	const file, body = "sku,on_hand\nmug,20\ndemo,5\n", `{"skus":["mug","demo"],"delta":20}`
+	const file, body = "sku,on_hand\nmug,20\ndemo,5\n", `{"skus":["mug","demo"],"delta":-2}`
 	want := api.RecentCounts{SKUs: 1, SKU: "mug", CountedAt: sku.LastCountedAt}
 	for _, query := range []string{"dry_run=1", ""} {
 		s := h.importFile(asDelivery+"&"+query, file)
-		if s.RecentCounts == nil || *s.RecentCounts != want || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0].Detail, `"mug"`) {
-			t.Errorf("the import with %q returned %+v, want %+v and one warning", query, s, want)
+		if s.RecentCounts == nil || *s.RecentCounts != want || s.Refused != 1 {
+			t.Errorf("the import with %q returned %+v, want %+v and one rejected row", query, s, want)
 		}
 		if got := h.postBulk("?"+query, body, jobKey).RecentCounts; got == nil || *got != want {
 			t.Errorf("the bulk change with %q reports %+v, want %+v", query, got, want)
 		}
 	}
 
-	h.shards.AdvanceTime(24 * 60 * 60 * 1000)
-	if s := h.importFile("delivery=DN-2", file); s.RecentCounts != nil || len(s.Warnings) != 0 {
-		t.Errorf("a day later, the import returned %+v, want no warning", s)
+	h.shards.AdvanceTime(7 * 24 * 60 * 60 * 1000)
+	if s := h.importFile("delivery=DN-2", file); s.RecentCounts != nil || s.Refused != 0 {
+		t.Errorf("a week later, the import returned %+v, want no recent count and no rejection", s)
 	}
 	if got := h.postBulk("", body, "Idempotency-Key: later").RecentCounts; got != nil {
-		t.Errorf("a day later, the bulk change reports %+v, want no recent count", got)
+		t.Errorf("a week later, the bulk change reports %+v, want no recent count", got)
 	}
 }
 

@@ -132,7 +132,6 @@ func TestPreviewRejectsWhatTheRoutesReject(t *testing.T) {
 	for _, c := range []struct{ query, file, method, path, body string }{
 		{"existing=count&counted_at=" + now, "sku,on_hand\npair,3", "POST", "pair/count", `{"counted":3,"counted_at":"` + now + `"}`},
 		{"existing=count&counted_at=" + old, "sku,on_hand\nmug,3", "POST", "mug/count", `{"counted":3,"counted_at":"` + old + `"}`},
-		{"existing=count", "sku,on_hand,booked\nmug,3,999", "POST", "mug/count", `{"counted":3,"booked":999}`},
 		{asDelivery, "sku,on_hand\nfull,1", "POST", "full/restock", `{"quantity":1}`},
 		{asPolicy, "sku,safety_stock\nmug,11", "PATCH", "mug", `{"safety_stock":11}`},
 		{asPolicy + "&" + asDelivery, "sku,on_hand,safety_stock\nmug,5,11", "PATCH", "mug", `{"safety_stock":11}`},

@@ -23,18 +23,16 @@ func warningCodes(s api.ImportSummary) string {
 	return strings.Join(codes, " ")
 }
 
-// TestImportWarnsAboutDoubts checks that the API applies the plain reading with a warning in both kinds of response,
-// and that a doubt about existing SKUs is dropped.
-func TestImportWarnsAboutDoubts(t *testing.T) {
+// TestImportAsksAboutDoubts checks that a row that is rejected for a doubt comes with the question, and that a doubt about
+// unused quantities is dropped.
+func TestImportAsksAboutDoubts(t *testing.T) {
 	const file = "SKU,Stock,Promis\nwine,12,5\nbread,-2,0\n"
 	h := newHarness(t)
-	lines := h.do("POST", "/v1/skus/import?dry_run=1", file).wantStatus(http.StatusOK).body
-	if !strings.Contains(string(lines), `"warning":{"code":"possible-deduction","column":"Promis"`) {
-		t.Errorf("the rows are %s, want a warning about the column Promis", lines)
+	s := h.importFile("", file)
+	if warningCodes(s) != "shortfall: ?" || s.Units != 0 || s.Short != 2 || !strings.Contains(s.Reasons[0].Detail, "possible-deduction") {
+		t.Fatalf("the import returned %+v, want no units, a shortfall of 2, a rejection and a question", s)
 	}
-	if s := h.importFile("", file); warningCodes(s) != "shortfall: possible-deduction:Promis ?" || s.Units != 12 || s.Short != 2 {
-		t.Errorf("the import returned %+v, want 12 units, a shortfall of 2, a warning and a doubt", s)
-	}
+	h.importFile("columns="+s.Reasons[0].Hint.Options[0].Value, file)
 	if s := h.importFile("existing=policy", file); warningCodes(s) != "" || s.Same != 2 {
 		t.Errorf("the second import returned %+v, want 2 unchanged rows without a warning", s)
 	}
@@ -44,9 +42,12 @@ func TestImportWarnsAboutDoubts(t *testing.T) {
 func TestImportWarnsAboutAlteredSKUsAndPackSizes(t *testing.T) {
 	const file = "SKU,Quantity,Unit\nG&amp;T,330,ml\n"
 	h := newHarness(t)
-	s := h.importFile("", file)
-	if warningCodes(s) != "possibly-not-stock:Quantity possibly-altered-sku: ?" || !strings.HasPrefix(s.Warnings[1].Detail, `1 SKU ("G&amp;T")`) {
-		t.Errorf("the import returned %+v, want a doubt about the quantity, and a warning that names the SKU", s)
+	if s := h.importFile("", file); warningCodes(s) != "?" || s.Refused != 1 {
+		t.Errorf("the import returned %+v, want a rejection with a doubt about the quantity", s)
+	}
+	s := h.importFile("columns=stock=Quantity", file)
+	if warningCodes(s) != "possibly-altered-sku:" || !strings.HasPrefix(s.Warnings[0].Detail, `1 SKU ("G&amp;T")`) {
+		t.Errorf("the import returned %+v, want a warning that names the SKU", s)
 	}
 	if s := h.importFile("existing=policy", file); warningCodes(s) != "" || s.Same != 1 {
 		t.Errorf("the second import returned %+v, want an unchanged row without a warning", s)
@@ -70,7 +71,7 @@ func TestNightlyCountBelowPlaceName(t *testing.T) {
 
 // TestNightlyImportWithTrackingColumn repeats an import that marks a tracked SKU as untracked. No row may be rejected.
 func TestNightlyImportWithTrackingColumn(t *testing.T) {
-	const query = "existing=policy,count&booked=now"
+	const query = "existing=policy,count&booked=now&allow=count-creates-sku"
 	const file = "sku,On hand,Runs low at,Never out of stock\nlamp,4,1,no\nebook,10,2,yes\nvoucher,0,2,yes\n"
 	h := newHarness(t)
 	h.importFile(query, "sku,On hand,Runs low at\nlamp,4,1\nebook,10,2\n")
@@ -84,41 +85,29 @@ func TestNightlyImportWithTrackingColumn(t *testing.T) {
 	if api.IsTracked(voucher.Tracked) {
 		t.Errorf("the new SKU is %+v, want it untracked", voucher)
 	}
-	for _, query := range []string{query, "delivery=7"} {
+	for _, query := range []string{query, "delivery=7&allow=may-be-counted"} {
 		if s := h.importFile(query, file); s.Refused != 0 {
 			t.Errorf("the next import with %s rejected rows: %+v", query, s.Reasons)
 		}
 	}
 }
 
-// TestImportOfEditedAvailable checks that an edit of the column that an import ignores causes a warning.
+// TestImportOfEditedAvailable checks that an edit of the column that an import ignores rejects its row.
 func TestImportOfEditedAvailable(t *testing.T) {
 	h := newHarness(t)
 	h.createSKU("tea", 10)
-	const headings = "sku,available,on_hand,booked,exported_available\n"
-	for row, want := range map[string]string{
-		"tea,3,10,10,8": "available-edited:available",
-		"tea,99,10,10,": "available-edited:available",
-		"tea,8,10,10,8": "", // Two units were reserved at the time of the export.
-		"tea,8,5,10,8":  "",
-		"tea,5,7,10,8":  "", // Both columns were edited, so the count applies.
+	const headings = "sku,available,on_hand,booked,exported_available,exported_on_hand\n"
+	for row, wantRejected := range map[string]int{
+		"tea,3,10,10,8,10": 1,
+		"tea,99,10,10,,":   1,
+		"tea,8,10,10,8,10": 0, // Two units were reserved at the time of the export.
+		"tea,8,5,10,8,10":  0,
+		"tea,5,7,10,8,10":  0, // Both columns were edited, so the count applies.
+		"tea,5,7,10,8,":    0,
 	} {
-		if s := h.importFile("existing=count&dry_run=1", headings+row); warningCodes(s) != want || s.Refused != 0 {
-			t.Errorf("the row %s returned %+v, want the warnings %q", row, s, want)
+		if s := h.importFile(asCount+"&dry_run=1", headings+row); s.Refused != wantRejected {
+			t.Errorf("the row %s returned %+v, want %d rejected rows", row, s, wantRejected)
 		}
-	}
-	if s := h.importFile("", headings+"tea,3,10,10,8"); warningCodes(s) != "available-edited:available" || s.Refused != 1 {
-		t.Errorf("an import that does not update existing SKUs returned %+v, want a rejection and the warning", s)
-	}
-}
-
-// TestImportOfSKUInOtherCase checks that a new SKU is compared with the existing ones.
-func TestImportOfSKUInOtherCase(t *testing.T) {
-	h := newHarness(t)
-	h.createSKU("Tee-Black", 10)
-	s := h.importFile("delivery=7", "sku,qty\ntee-BLACK,5\ncap,1\n")
-	if warningCodes(s) != "similar-sku:" || !strings.Contains(s.Warnings[0].Detail, "tee-BLACK differs from the existing SKU Tee-Black") {
-		t.Errorf("the import returned %+v, want one warning that names both SKUs", s)
 	}
 }
 
@@ -150,21 +139,9 @@ func TestNightlyImportOfUntrackedSKUWithQuantity(t *testing.T) {
 	const file = "SKU,On hand,Manage stock\nebook,9,no\nlamp,4,no\ntea,7,yes\n"
 	h := newHarness(t)
 	h.do("PUT", "/v1/skus/ebook", `{"tracked":false}`).wantStatus(http.StatusCreated)
-	s := h.importFile("existing=count&booked=now", file)
+	s := h.importFile(asCount+"&allow=count-creates-sku", file)
 	if warningCodes(s) != "still-tracked:Manage stock" || s.Refused != 0 || h.stockLevels("lamp").OnHand != 4 {
 		t.Errorf("the import returned %+v, want 4 lamps, a warning and no rejected row", s)
-	}
-}
-
-// TestImportWarnsAboutWithdrawnItems checks that a withdrawn row causes a warning only if it adds stock.
-func TestImportWarnsAboutWithdrawnItems(t *testing.T) {
-	const warning = "possibly-not-for-sale:Expired ?"
-	h := newHarness(t)
-	for _, step := range []struct{ units, want string }{{"5", warning}, {"5", ""}, {"3", ""}, {"8", warning}} {
-		s := h.importFile("existing=count&booked=now", "SKU,On hand,Expired\njam,"+step.units+",yes\n")
-		if warningCodes(s) != step.want || s.Refused != 0 {
-			t.Errorf("the count of %s units returned %+v, want the warnings %q", step.units, s, step.want)
-		}
 	}
 }
 
@@ -173,27 +150,27 @@ func TestImportWarnsAboutUnappliedQuantities(t *testing.T) {
 	h := newHarness(t)
 	h.createSKU("tea", 100)
 	export := string(h.do("GET", "/v1/skus?prefix=tea", "", "Accept: text/csv").wantStatus(http.StatusOK).body)
+	exportedAt := h.moment()
 	edited := func(cells string) string { return strings.Replace(export, "tea,100,100,", "tea,"+cells+",", 1) }
 	for _, step := range []struct {
 		query, file, warning string
 		onHand               int64
 	}{
 		{"existing=count", export, "", 100},
-		{"existing=policy", edited("100,90"), "updates only policies", 100},
 		{"delivery=1", export, "No units were added", 100},
 		{"delivery=1&columns=stock=available", edited("100,5"), "No units were added", 100},
-		{"existing=count", edited("100,1000"), "", 1000},
-		{"existing=count", edited("100,1000"), "", 1000},
+		{asCount, edited("100,1000"), "", 1000},
+		{asCount, edited("100,1000"), "", 1000},
 		{"existing=count", export, "unedited rows", 1000},
 		{"existing=policy", export, "", 1000},
 		{"existing=count&booked=now", "sku,on_hand\ntea,80\n", "", 80},
-		{"existing=count", edited("100,90"), "newer counts", 80},
+		{"existing=count&counted_at=" + exportedAt, edited("100,90"), "newer counts", 80},
 		{"delivery=2&columns=stock=on_hand", edited("100,5"), "", 85},
 		{"delivery=3&columns=exported_on_hand=", export, "", 185},
 		{"delivery=4&rows=add", "sku,on_hand,exported_on_hand\ntea,100,100\ntea,5,100\n", "", 190},
 	} {
 		h.shards.AdvanceTime(5000)
-		if strings.HasPrefix(step.query, "delivery") { // An undated delivery after a count has a warning of its own.
+		if strings.HasPrefix(step.query, "delivery") { // An undated delivery after a count meets an objection.
 			step.query += "&happened_at=" + h.moment()
 		}
 		s := h.importFile(step.query, step.file)

@@ -22,6 +22,7 @@ func newHarnessWithOldCount(t *testing.T) (h *harness, countedAt api.Time) {
 
 func TestUndatedMovementNamesAnOldCount(t *testing.T) {
 	h, countedAt := newHarnessWithOldCount(t)
+	h.advanceTo(api.TimeOf(countedAt.Time().Add(8 * 24 * time.Hour)))
 	want := api.LastCount{SKU: "mug", CountedAt: countedAt}
 	change := h.postBulk("", `{"all":true,"delta":1}`, "Idempotency-Key: k")
 	if change.LastCount == nil || *change.LastCount != want || change.RecentCounts != nil || change.Warning != "" {
@@ -40,8 +41,9 @@ func TestDeliveryWithOnlyADate(t *testing.T) {
 		text   string // The rejection or the warning.
 	}{
 		{"2026-09-21", 30, "the count of 2026-09-22 00:30:00 CEST already includes this movement of 2026-09-21. If the"},
-		{"2026-09-22", 30, "was counted on that day, at 2026-09-22 00:30:00 CEST"},
-		{"2026-09-22 00:00:00", 30, "Midnight may stand for a missing time of day"},
+		{"2026-09-22", 30, "was counted at 2026-09-22 00:30:00 CEST, and the delivery has only that date"},
+		{"2026-09-22 00:00:00", 30, "has only that date"},
+		{"2026-09-22T00:00:00+02:00", 30, "has only that date"},
 		{"2026-09-22 14:00", 50, ""},
 		{"23.9.2026", 50, ""},
 		{"2026-09-25", 50, ""}, // Today.
@@ -60,12 +62,12 @@ func TestDeliveryWithOnlyADate(t *testing.T) {
 
 // TestDeliveryOfToday repeats and undoes deliveries whose day began before their SKUs were created.
 func TestDeliveryOfToday(t *testing.T) {
-	const query, file = "delivery=DN-1&time_zone=UTC", "sku,quantity,happened_at\nmug,20,2026-09-21\ndemo,1,2026-09-21\n"
+	const query, file = "delivery=DN-1&time_zone=UTC&" + allowCounted, "sku,quantity,happened_at\nmug,20,2026-09-21\ndemo,1,2026-09-21\n"
 	h := newHarness(t)
 	imported := h.importFile(query, file)
 	h.wantMugsOnHand("after the import", 30)
 	h.do("POST", "/v1/skus/demo/count", `{"counted":5,"counted_at":"`+h.moment()+`"}`, "Idempotency-Key: k").wantStatus(http.StatusOK)
-	if repeated := h.importFile(query, file); repeated.Same != 2 {
+	if repeated := h.importFile("delivery=DN-1&time_zone=UTC", file); repeated.Same != 2 {
 		t.Errorf("the repeated import returned %+v, want two unchanged rows despite the count", repeated)
 	}
 	h.undoBulk(api.BulkResult{ID: imported.ID})

@@ -545,7 +545,7 @@ func TestImportDuringAnOutageRejectsOnlyTheRowsWithAGroup(t *testing.T) {
 		h := newHarness(t)
 		plain, grouped := skuAnchoredAt(0, "plain"), skuAnchoredAt(0, "grouped")
 		h.shards.SetDown(h.shards.Leader(1), true)
-		s := h.importFile("", "sku,on_hand,max_per_buyer,limit_group\n"+plain+",1,,\n"+grouped+",1,1,tees\n")
+		s := h.importFile("allow=similar-sku", "sku,on_hand,max_per_buyer,limit_group\n"+plain+",1,,\n"+grouped+",1,1,tees\n")
 		if s.Created != 1 || s.Refused != 1 {
 			t.Errorf("the import returned %+v, want one new SKU and one rejected row", s)
 		}

@@ -133,10 +133,13 @@ func TestOpenAPIListsErrorCodes(t *testing.T) {
 			listed["sales-not-stopped"] = strings.Contains(op.fields["description"].(string), "`sales-not-stopped`")
 		}
 		for status, response := range op.fields["responses"].(map[string]any) {
-			if status[0] == '2' {
+			codes := documentedCodes(response)
+			if status[0] == '2' { // An import lists the codes that only its rows can have.
+				for _, code := range codes {
+					listed[code] = true
+				}
 				continue
 			}
-			codes := documentedCodes(response)
 			if len(codes) == 0 {
 				t.Errorf("%s: status %s lists no error code", op.name, status)
 			}

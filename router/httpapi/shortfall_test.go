@@ -23,11 +23,10 @@ func TestImportReportsShortfalls(t *testing.T) {
 		query, file, sku string
 		want             int64
 	}{
-		"count":              {asCount, "sku,on_hand\ndemo,1\nmug,4\n", "mug", 3},
-		"enough units":       {asCount, "sku,on_hand\nmug,7\n", "mug", 0},
-		"count without time": {"existing=count", "sku,on_hand,booked\nmug,4,10\n", "mug", 3},
-		"backorders":         {asCount, "sku,on_hand\nkite,2\n", "kite", 1},
-		"negative stock":     {"", "sku,on_hand\ncup,-2\n", "cup", 2},
+		"count":          {asCount, "sku,on_hand\ndemo,1\nmug,4\n", "mug", 3},
+		"enough units":   {asCount, "sku,on_hand\nmug,7\n", "mug", 0},
+		"backorders":     {asCount, "sku,on_hand\nkite,2\n", "kite", 1},
+		"negative stock": {"", "sku,on_hand\ncup,-2\n", "cup", 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarnessWithOrders(t)

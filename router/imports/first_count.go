@@ -9,7 +9,6 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/plan"
-	"stockade/router/stockfile"
 )
 
 // A count includes the sold units that are still in the warehouse. If a SKU has sales but no reported shipment, the
@@ -47,7 +46,7 @@ func parseShipmentCutoff(value string) (cutoff api.Time) {
 }
 
 // isFirstCount reports whether a count of the SKU needs to know which of its orders have shipped.
-func (c *currentSKU) isFirstCount() bool { return c.levels.Committed > 0 && !c.hasShipments }
+func (c *currentSKU) isFirstCount() bool { return c.levels.Committed > 0 && !c.Stock.HasShipments }
 
 // shipmentCutoffOf returns the cutoff of the shipment that precedes the count of a SKU, or 0 if there is no shipment. A first
 // count has one even if no order has left, because the ledger accepts a count only after a reported shipment.
@@ -69,7 +68,7 @@ func (im *Import) ignoresShipped(result *api.ImportResult) bool {
 // planShipment returns the shipment that precedes the count of a step, or nil. An order that was paid after the count
 // cannot have left before it.
 func (im *Import) planShipment(s *step) *api.ShipSKURequest {
-	countedAt := min(cmp.Or(s.count.CountedAt, s.current.asOf), s.current.asOf)
+	countedAt := min(s.count.CountedAt, s.current.asOf)
 	cutoff := min(im.shipmentCutoffOf(s.current), countedAt)
 	switch {
 	case cutoff == 0:
@@ -84,14 +83,10 @@ func (im *Import) planShipment(s *step) *api.ShipSKURequest {
 
 // previewShipments sets the units that each count of a SKU with committed units marks as shipped. The planner adds the
 // stock that it leaves.
-func (im *Import) previewShipments(ctx context.Context) error {
-	shippedByRow, err := im.readUnitsToShip(ctx)
-	if err != nil {
-		return err
-	}
+func (im *Import) previewShipments(shippedByRow map[int]int64) {
 	for i := range im.steps {
 		s := &im.steps[i]
-		if s.err != nil || !s.isCounted || s.current.levels.Committed == 0 || s.count == nil && s.current.isFirstCount() {
+		if s.err != nil || s.count == nil || s.current.levels.Committed == 0 {
 			continue
 		}
 		stock := &api.StockAfterShipment{Shipped: min(shippedByRow[i], s.current.levels.Committed)}
@@ -100,16 +95,12 @@ func (im *Import) previewShipments(ctx context.Context) error {
 		} else {
 			s.RecountShipment = stock
 		}
-		switch {
-		case stock.Shipped > 0 && s.count.CountedAt == 0:
-			s.err = undatedCountError(im.File.Rows[i])
-		case stock.Shipped > 0 || s.current.isFirstCount():
+		if stock.Shipped > 0 || s.current.isFirstCount() {
 			s.Outcome = api.ImportChanged
-		default:
+		} else {
 			s.shipment = nil
 		}
 	}
-	return nil
 }
 
 // readUnitsToShip returns the units that the shipments of the steps would mark as shipped, by row.
@@ -120,7 +111,7 @@ func (im *Import) readUnitsToShip(ctx context.Context) (map[int]int64, error) {
 	for i := range im.steps {
 		if s := &im.steps[i]; s.err == nil && s.shipment != nil && s.shipment.SoldBefore != cutoffOfNoOrders {
 			rows = append(rows, i)
-			skus = append(skus, s.current.sku)
+			skus = append(skus, allocator.SKU(s.current.SKU))
 			cutoffs = append(cutoffs, allocator.Millis(s.shipment.SoldBefore))
 		}
 	}
@@ -132,18 +123,11 @@ func (im *Import) readUnitsToShip(ctx context.Context) (map[int]int64, error) {
 	return byRow, err
 }
 
-// undatedCountError returns the error for a count that has only a book inventory, which still includes the
-// shipped units.
-func undatedCountError(row *stockfile.Row) error {
-	err := row.MissingColumnError("counted_at", "is missing, but a count that marks orders as shipped needs its time. "+
-		"Give the time of the count. If that is more than three days ago, count again")
-	err.Hint = api.NewHint("counted_at", "TIME")
-	return &router.Invalid{Errors: []api.FieldError{err}}
-}
-
 // shippedUnits returns the units that a step marks as shipped.
-func (s *step) shippedUnits() int64 {
-	if stock := cmp.Or(s.Shipment, s.RecountShipment); stock != nil {
+func (s *step) shippedUnits() int64 { return shippedUnitsOf(&s.ImportResult) }
+
+func shippedUnitsOf(result *api.ImportResult) int64 {
+	if stock := cmp.Or(result.Shipment, result.RecountShipment); stock != nil {
 		return stock.Shipped
 	}
 	return 0

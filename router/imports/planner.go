@@ -16,12 +16,14 @@ import (
 // This file passes each step to package plan, and turns the plans into results. A rejection or an objection rejects one row.
 
 // change returns the planner's form of a step. The previews of its count and its shipment must have run.
-func (im *Import) change(row *stockfile.Row, s *step) *plan.Change {
-	c := &plan.Change{SKU: row.SKU, Allowed: im.Allowed}
+func (im *Import) change(row *stockfile.Row, s *step, similarSKUs map[string]string) *plan.Change {
+	source := &plan.Row{IsCount: im.RecordsInventoryCounts, ExportedAt: row.ExportedAt, Zone: im.timeZone}
+	c := &plan.Change{SKU: row.SKU, Row: source, Allowed: im.Allowed}
 	if s.put != nil {
 		c.Policy = &s.put.PatchSKURequest
 	}
 	if s.current == nil {
+		source.SimilarSKU = similarSKUs[foldSKU(row.SKU)]
 		c.InitialUnits = s.After // It includes a restock, which no count can precede.
 		return c
 	}
@@ -32,13 +34,14 @@ func (im *Import) change(row *stockfile.Row, s *step) *plan.Change {
 		c.Count = &plan.Count{OnHand: s.After}
 	}
 	if s.restock != nil {
-		c.Movement = &plan.Movement{Delta: s.restock.Quantity, HappenedAt: s.restock.HappenedAt}
+		c.Movement = new(im.deliveryOf(row))
+		c.Movement.Delta = s.restock.Quantity
 	}
 	return c
 }
 
-// planSteps completes the steps that are valid so far.
-func (im *Import) planSteps(ctx context.Context) error {
+// planSteps completes the steps that are valid so far. similarSKUs is the result of compareWithCatalog.
+func (im *Import) planSteps(ctx context.Context, similarSKUs map[string]string) error {
 	var rows []int
 	for i := range im.steps {
 		if im.steps[i].err == nil {
@@ -50,7 +53,7 @@ func (im *Import) planSteps(ctx context.Context) error {
 		items := make([]router.PlanItem, len(part))
 		for n, i := range part {
 			s := &im.steps[i]
-			items[n].Change = im.change(im.File.Rows[i], s)
+			items[n].Change = im.change(im.File.Rows[i], s, similarSKUs)
 			if s.current != nil {
 				items[n].Before = s.current.State
 			}
@@ -65,15 +68,24 @@ func (im *Import) planSteps(ctx context.Context) error {
 		}
 		for n, i := range part {
 			s := &im.steps[i]
-			s.err = router.PlanError(&plans[n])
+			s.err = im.checkPlan(im.File.Rows[i], s, &plans[n])
 			if s.err == nil {
-				im.describePlan(im.File.Rows[i], s, &plans[n])
 				groups.Add(&plans[n])
 			}
 		}
 	}
 	im.checkLimitGroups(ctx, &groups)
 	return nil
+}
+
+// checkPlan sets the planned result of a step, and returns the error that rejects its row. Objections come last, because
+// overriding one must not lead to another error.
+func (im *Import) checkPlan(row *stockfile.Row, s *step, p *plan.Plan) error {
+	if p.Rejection != nil {
+		return router.PlanError(p)
+	}
+	im.describePlan(row, s, p)
+	return cmp.Or(im.checkIgnoredPolicy(s, row, p.Change.Row), im.checkPlannedRow(row, &s.ImportResult), router.PlanError(p))
 }
 
 // describePlan sets the planned result of a step.

@@ -54,15 +54,15 @@ func TestRemoteErrorsAreGroupedByCause(t *testing.T) {
 
 // TestRemoteWarningIsListedOnce maps results whose warnings were decoded separately, as those of a response are.
 func TestRemoteWarningIsListedOnce(t *testing.T) {
-	parameters := url.Values{"delivery": {"DN-1"}}
+	parameters := url.Values{"existing": {"count"}, "shipped": {"all"}}
 	im, _ := New(parameters.Get)
 	if err := im.Read(strings.NewReader("sku,on_hand\ncap,1\nmug,2\n"), parameters.Get, stockfile.Options{}); err != nil {
 		t.Fatal(err)
 	}
 	summary := im.Summary(func(row int) api.ImportResult {
-		warning := *recentCountWarning
-		warning.Hint = api.NewHint("happened_at", "TIME")
-		return im.MapRemoteResult(row, api.ImportResult{Outcome: api.ImportChanged, RecentCountAt: 1, Warning: &warning})
+		warning := *shippedIgnoredWarning
+		warning.Hint = api.NewHint("recount_shipped", "none", "TIME", "all")
+		return im.MapRemoteResult(row, api.ImportResult{Outcome: api.ImportChanged, RecountShipment: new(api.StockAfterShipment), Warning: &warning})
 	})
 	if len(summary.Warnings) != 1 || !strings.HasPrefix(summary.Warnings[0].Detail, "2 SKUs") {
 		t.Errorf("the summary has the warnings %+v, want one for both SKUs", summary.Warnings)

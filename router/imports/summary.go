@@ -34,7 +34,10 @@ func (im *Import) PlanHash() string {
 		if r.RecountShipment != nil && r.RecountShipment.Shipped > 0 {
 			fmt.Fprintln(digest, r.RecountShipment.Shipped)
 		}
-		if happenedAt := cmp.Or(row.HappenedAt, im.DefaultHappenedAt); happenedAt != 0 {
+		if im.RecordsInventoryCounts && row.Reserved > 0 {
+			fmt.Fprintln(digest, "reserved", row.Reserved)
+		}
+		if happenedAt := im.deliveryOf(row).HappenedAt; happenedAt != 0 {
 			fmt.Fprintln(digest, happenedAt)
 		}
 	}
@@ -75,6 +78,7 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 		Ignored: []string{},
 		Sheets:  append([]string{}, im.File.UnreadSheets...),
 		Similar: im.findSimilarSKUs(),
+		Omitted: im.omittedCount,
 	}
 	for _, c := range s.Reading.Columns {
 		if c.Field == "" && c.Heading != "" {
@@ -109,7 +113,15 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 			s.PartlyApplied++
 			reason += " partly applied"
 		}
+		if im.File.Rows[i].IsAdded() {
+			reason += " omitted"
+		}
 		detail := detailWithAllErrors(r.Problem)
+		matchesFile := im.ExistsAsImported(i, &r)
+		if matchesFile {
+			reason += " matches file"
+			detail = "SKU " + r.SKU + " already exists, with the stock and the policy of its row."
+		}
 		n, known := indexByReason[reason]
 		if !known {
 			n = len(lines)
@@ -117,7 +129,7 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 			detailsDiffer = append(detailsDiffer, false)
 			lines = append(lines, nil)
 			s.Reasons = append(s.Reasons, api.ImportReason{
-				Outcome: r.Outcome, Code: r.Problem.Code, Detail: detail, Hint: r.Problem.Hint,
+				Outcome: r.Outcome, Code: r.Problem.Code, Detail: detail, Hint: r.Problem.Hint, MatchesFile: matchesFile,
 			})
 		}
 		if detail != s.Reasons[n].Detail {
@@ -128,6 +140,9 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 	}
 	for i := range s.Reasons {
 		r := &s.Reasons[i]
+		if lines[i][0] == 0 { // The rows are those of omitted SKUs.
+			continue
+		}
 		if detailsDiffer[i] { // The detail is that of the first row.
 			r.Detail = fmt.Sprintf("For example, line %d: %s", lines[i][0], r.Detail)
 		}

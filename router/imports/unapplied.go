@@ -19,12 +19,6 @@ var (
 		Detail: "These counts were not applied, because Stockade has newer counts. If your counts are more recent, " +
 			"enter their time in the column counted_at.",
 	}
-	ignoredCountWarning = &api.ImportWarning{
-		Code: api.ImportWarningQuantityNotApplied,
-		Detail: "The column on_hand was edited, but this import updates only policies. " +
-			"To change the stock, import the file as an inventory count.",
-		Hint: api.NewHint("existing", "policy,count"),
-	}
 	uneditedRestockWarning = &api.ImportWarning{
 		Code: api.ImportWarningQuantityNotApplied,
 		Detail: "No units were added, because these quantities are the unedited stock levels of an export. " +
@@ -44,8 +38,6 @@ func (im *Import) unappliedQuantityWarning(row *stockfile.Row, result *api.Impor
 		return nil
 	case im.RecordsInventoryCounts && row.Counted == nil && *row.ExportedOnHand != result.Before:
 		return uneditedCountWarning
-	case !im.RecordsInventoryCounts && hasEditedCount(row) && *row.Counted != result.Before:
-		return ignoredCountWarning
 	}
 	return nil
 }
@@ -53,9 +45,4 @@ func (im *Import) unappliedQuantityWarning(row *stockfile.Row, result *api.Impor
 // addsUnits reports whether a row of a delivery has units. An unedited row has some if another row was merged into it.
 func addsUnits(row *stockfile.Row) bool {
 	return row.InitialOrRestockUnits != nil && *row.InitialOrRestockUnits > 0
-}
-
-// hasEditedCount reports whether a row of an export has a count that differs from its exported stock.
-func hasEditedCount(row *stockfile.Row) bool {
-	return row.Counted != nil && *row.Counted != *row.ExportedOnHand
 }

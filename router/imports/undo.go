@@ -62,13 +62,13 @@ func (s *step) rowPlan(sku string) bulk.RowPlan {
 	plan := bulk.RowPlan{SKU: sku, Put: s.put, Counts: s.count != nil}
 	if s.current != nil {
 		plan.Current = &bulk.ExistingSKU{
-			Policy: &s.current.policy, Incarnation: s.current.incarnation, Counts: s.current.counts,
+			Policy: &s.current.Settings, Incarnation: s.current.Incarnation, Counts: s.current.Counts,
 		}
 	}
 	if s.restock != nil {
 		plan.Delivered = s.restock.Quantity
 		plan.HappenedAt = s.restock.HappenedAt
-		plan.DeliveryRevision = s.delivery.Revision
+		plan.Delivery = s.delivery
 	}
 	return plan
 }

@@ -2,13 +2,11 @@ package imports
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
-	"stockade/allocator"
 	"stockade/internal/wording"
 	"stockade/router/api"
 	"stockade/router/stockfile"
@@ -23,17 +21,9 @@ func maxListedWarnings(code string) int {
 }
 
 // addWarnings gives each planned step its first warning.
-func (im *Import) addWarnings(ctx context.Context) {
-	similar := im.findExistingSKUsInOtherCase(ctx)
+func (im *Import) addWarnings() {
 	for i := range im.steps {
 		row, s := im.File.Rows[i], &im.steps[i]
-		if existing := similar[foldCase(row.SKU)]; existing != "" && existing != row.SKU && s.Outcome == api.ImportCreated {
-			s.Warning = &api.ImportWarning{
-				Code: api.ImportWarningSimilarSKU,
-				Detail: "The new SKU " + row.SKU + " differs from the existing SKU " + existing +
-					" only in case, and has its own stock.",
-			}
-		}
 		s.Warning = im.firstWarning(row, &s.ImportResult)
 	}
 }
@@ -46,42 +36,34 @@ func (im *Import) warningsOfRow(row *stockfile.Row, result *api.ImportResult) (w
 	if warning := im.unappliedQuantityWarning(row, result); warning != nil {
 		warnings = append(warnings, warning)
 	}
-	if result.RecentCountAt != 0 {
-		warnings = append(warnings, recentCountWarning)
-	}
 	if im.ignoresShipped(result) {
 		warnings = append(warnings, shippedIgnoredWarning)
 	}
-	changesStock := result.Outcome == api.ImportChanged && result.Before != result.After
-	if result.Outcome == api.ImportCreated || changesStock {
+	return append(warnings, im.warningsOfFile(row, result)...)
+}
+
+// warningsOfFile returns the warnings from the reading of the file that apply to the outcome of a row.
+func (im *Import) warningsOfFile(row *stockfile.Row, result *api.ImportResult) (warnings []*api.ImportWarning) {
+	isCreated := result.Outcome == api.ImportCreated
+	addsUnits := result.Outcome == api.ImportChanged && putsUnitsOnSale(row, result)
+	changesStock := addsUnits || result.Outcome == api.ImportChanged && result.Before != result.After
+	if isCreated || changesStock {
 		warnings = append(warnings, im.File.QuantityWarnings...)
 	}
-	if result.Outcome == api.ImportCreated {
+	if isCreated {
 		warnings = append(warnings, row.NewSKUWarnings...)
 	}
-	if row.NotForSaleWarning != nil && (result.Outcome == api.ImportCreated || changesStock && result.After > result.Before) {
-		warnings = append(warnings, row.NotForSaleWarning)
+	if isCreated || addsUnits {
+		warnings = append(warnings, row.AddedUnitsWarnings...)
 	}
-	if row.AvailableWasEdited && keepsStockOfExistingSKU(result) {
-		warnings = append(warnings, &api.ImportWarning{
-			Code:   api.ImportWarningAvailableEdited,
-			Column: "available",
-			Detail: "The column available was edited for SKU " + row.SKU + ", but an import ignores it for an existing SKU. " +
-				"To change the stock, edit the column on_hand instead, and import the file as an inventory count.",
-		})
-	}
-	if row.MergeWarning != nil && (result.Outcome == api.ImportCreated || changesStock) {
+	if row.MergeWarning != nil && (isCreated || changesStock) {
 		warnings = append(warnings, row.MergeWarning)
 	}
 	return warnings
 }
 
-// keepsStockOfExistingSKU reports whether a row leaves the stock of its SKU unchanged, either because it is accepted
-// without such a change, or because the import does not update existing SKUs.
+// keepsStockOfExistingSKU reports whether an accepted row leaves the stock of its SKU unchanged.
 func keepsStockOfExistingSKU(result *api.ImportResult) bool {
-	if result.Problem != nil {
-		return result.Problem.Code == allocator.CodeSKUExists.String()
-	}
 	return (result.Outcome == api.ImportChanged || result.Outcome == api.ImportSame) && result.Before == result.After
 }
 
@@ -105,8 +87,14 @@ func stillTrackedWarning(row *stockfile.Row) *api.ImportWarning {
 func (im *Import) summarizeWarnings(s *api.ImportSummary, resultOf ResultFunc) {
 	skusByWarning := make(map[api.ImportWarning][]string)
 	countByCode := make(map[string]int)
+	causesOfErrors := make(map[string]bool)
 	for i := range im.File.Rows {
 		result := resultOf(i)
+		if result.Problem != nil {
+			for _, err := range result.Problem.Errors {
+				causesOfErrors[err.Cause] = true
+			}
+		}
 		for _, warning := range im.warningsOfRow(im.File.Rows[i], &result) {
 			skus, sku := skusByWarning[*warning], im.File.Rows[i].SKU
 			if len(skus) == 0 || skus[len(skus)-1] != sku { // A row can have the same warning twice.
@@ -139,7 +127,7 @@ func (im *Import) summarizeWarnings(s *api.ImportSummary, resultOf ResultFunc) {
 	}
 	s.Reading.Parts = slices.Clone(s.Reading.Parts)
 	for _, doubt := range im.File.Doubts {
-		if skusByWarning[*doubt.Warning] != nil {
+		if skusByWarning[*doubt.Warning] != nil || causesOfErrors[doubt.Warning.Detail] {
 			s.Reading.Parts = append(s.Reading.Parts, doubt.Question)
 		}
 	}
@@ -149,12 +137,8 @@ func (im *Import) summarizeWarnings(s *api.ImportSummary, resultOf ResultFunc) {
 var codesThatListSKUs = []string{
 	api.ImportWarningUntracked, api.ImportWarningStillTracked, api.ImportWarningQuantityNotApplied,
 	api.ImportWarningPossiblyAlteredSKU, api.ImportWarningRowsDiffer,
-	api.ImportWarningRecentCount, api.ImportWarningIncludedInCount, api.ImportWarningShippedIgnored,
-	api.ImportWarningUntimedCount,
+	api.ImportWarningIncludedInCount, api.ImportWarningShippedIgnored, api.ImportWarningPolicyNotApplied,
 }
-
-// codesDerivedFromResults are the codes of the warnings with a hint that warningsOfRow derives from a result.
-var codesDerivedFromResults = []string{api.ImportWarningRecentCount, api.ImportWarningShippedIgnored}
 
 // formatAffectedSKUs returns the number of SKUs and the first names, such as `2 SKUs ("cap", "mug")`.
 func formatAffectedSKUs(skus []string) string {

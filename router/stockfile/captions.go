@@ -159,7 +159,7 @@ func (t *table) doubtCaptionedQuantities() {
 		case c.headingMatchRank == rankUserMapped:
 			t.Reading.Parts = append(t.Reading.Parts, question)
 		case !c.captionIsConclusive:
-			advice := " The import assumes that it does. If that is right, confirm the column."
+			advice := " If it does, confirm the column."
 			warning := newWarning(api.ImportWarningPossiblyNotStock, c, question.Reason+advice)
 			warning.Hint = t.columnsHint(question.Options)
 			t.Doubts = append(t.Doubts, newDoubt("columns", question.Reason, question.Options, warning))

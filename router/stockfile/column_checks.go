@@ -131,8 +131,8 @@ func (t *table) unmapAvailableIfBoolean(available, stock *column) error {
 }
 
 // clearUnusedReservedCells empties the reserved cells of the rows that state their available units. The other rows take
-// their quantity from the stock, so their reserved units must still be subtracted. It also empties placeholders such as
-// "n/a", which must not reject a row whose count or policy does not depend on them.
+// their quantity from the stock, so their reserved units must still be subtracted, as must those of a count. It also
+// empties placeholders such as "n/a", which must not reject a row.
 func (t *table) clearUnusedReservedCells() {
 	available := t.columnFor("available")
 	if available == nil {
@@ -142,7 +142,7 @@ func (t *table) clearUnusedReservedCells() {
 	for _, c := range filter(t.columns, isDetectedReserved) {
 		for i, cell := range available.cells {
 			isPlaceholder := !strings.ContainsAny(c.cells[i], "0123456789#") // The error of a formula starts with #.
-			if cell != "" || isPlaceholder {
+			if cell != "" && !t.IsCount || isPlaceholder {
 				c.cells[i] = ""
 			}
 		}
@@ -164,7 +164,8 @@ func (t *table) unmapUnneededColumns() {
 		case "tracked", "untracked": // A wrong match would create SKUs that never sell out, so the heading must be exact.
 			return c.headingMatchRank < rankKnownHeading || (strings.EqualFold(c.Heading, c.Field) && !c.anyCell(isBoolean))
 		case "reserved", "unsellable":
-			return !needsDeductions || !c.anyCell(isNumber)
+			reducesCount := t.IsCount && c.Field == "reserved" && t.columnFor("counted") != nil
+			return !needsDeductions && !reducesCount || !c.anyCell(isNumber)
 		case "name":
 			return c != t.columnFor("name")
 		}

@@ -19,6 +19,8 @@ const (
 	maxNumberLength = 15
 	// maxSum is the magnitude at which sums stop growing, so that they cannot overflow.
 	maxSum = 1 << 61
+	// unknownExportTime is earlier than every change of a SKU, so any difference may come from a later change.
+	unknownExportTime api.Time = 1
 )
 
 // convertRows resolves the remaining import parameters, and converts the stored cells to the fields of the rows. It
@@ -141,8 +143,9 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		case c.Field == "happened_at":
 			problem = t.setArrival(r, value.(string), cell)
 		case c.Field == "exported_at":
-			// A time that a spreadsheet has reformatted is ignored, because the booked column can replace it.
-			_ = r.ExportedAt.UnmarshalText([]byte(cell))
+			if r.ExportedAt.UnmarshalText([]byte(cell)) != nil { // A spreadsheet has reformatted the time.
+				r.ExportedAt = unknownExportTime
+			}
 		case c.Field == "exported_available" || c.Field == "exported_on_hand":
 			if exported, problem := t.parseInteger(cell); problem == nil {
 				number, _ = strconv.ParseInt(exported, 10, 64)
@@ -240,7 +243,17 @@ func (r *Row) setQuantities(quantities map[string]*int64) {
 			r.excessReserved -= *units - *r.InitialOrRestockUnits
 		}
 	}
+	// The stock on hand of an export includes sold units, so a new SKU gets it only if someone has entered it.
+	if exported := quantities["exported_on_hand"]; onHand != nil && exported != nil && *onHand != *exported {
+		if !availableWasEdited(quantities) || *onHand < *r.InitialOrRestockUnits {
+			r.InitialOrRestockUnits = onHand
+			r.addedSafetyStock = 0
+		}
+	}
 	r.previousOnHand = cmp.Or(previous, onHand)
+	if reserved := quantities["reserved"]; reserved != nil {
+		r.Reserved = max(*reserved, -*reserved)
+	}
 	r.Booked = quantities["booked"]
 	r.ExportedOnHand = quantities["exported_on_hand"]
 	r.Counted = counted

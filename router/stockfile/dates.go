@@ -78,7 +78,7 @@ func (t *table) parseTime(cell, field string) (value string, problem *cellProble
 	if order := t.ExplicitParameters["dates"]; order != "" {
 		date = canonicalizeDate(cell, order)
 	}
-	timeOfDay := timeOfDayReplacer.Replace(strings.ToUpper(dateAndTime.ReplaceAllString(cell, "$2")))
+	timeOfDay := timeOfDayIn(cell)
 	if timeOfDay == "" && field == "expected_at" {
 		timeOfDay = "0:00"
 	}
@@ -128,6 +128,9 @@ func (t *table) setArrival(r *Row, value, cell string) (problem *cellProblem) {
 	day, err := time.ParseInLocation(time.DateOnly, value, cmp.Or(t.timeZone, time.UTC))
 	if err != nil {
 		r.HappenedAt, problem = toMovementTime(value, cell)
+		if problem == nil {
+			t.markMidnightAsDate(r, value, cell)
+		}
 		return problem
 	}
 	if day.Format(time.DateOnly) != value { // Daylight saving time skips this midnight.
@@ -137,6 +140,37 @@ func (t *table) setArrival(r *Row, value, cell string) (problem *cellProblem) {
 	start := api.TimeOf(day).String()
 	r.HappenedAt, problem = toMovementTime(start, start)
 	return problem
+}
+
+// markMidnightAsDate sets the ArrivalDay of a row whose cell has the time 00:00:00. value is the result of parseTime.
+func (t *table) markMidnightAsDate(r *Row, value, cell string) {
+	written, hasOffset, err := parseTimeOfDay(timeOfDayIn(cell))
+	if err != nil || written.Format("15:04:05.000") != "00:00:00.000" {
+		return
+	}
+	zone := t.timeZone
+	if hasOffset {
+		_, offset := written.Zone()
+		zone = time.FixedZone(written.Format("-07:00"), offset)
+	}
+	at, _ := time.Parse(time.RFC3339, value) // The value has this layout.
+	r.ArrivalDay = at.In(zone)
+	r.arrivalHasOffset = hasOffset
+}
+
+// timeOfDayIn returns the time of day in a cell in a form that fits timeOfDayLayouts, or "" if the cell has none.
+func timeOfDayIn(cell string) string {
+	return timeOfDayReplacer.Replace(strings.ToUpper(dateAndTime.ReplaceAllString(cell, "$2")))
+}
+
+// parseTimeOfDay parses a result of timeOfDayIn. The date of the returned time has no meaning.
+func parseTimeOfDay(text string) (at time.Time, hasOffset bool, err error) {
+	for _, layout := range timeOfDayLayouts {
+		if at, err = time.Parse(layout, text); err == nil {
+			return at, strings.Contains(layout, "Z"), nil
+		}
+	}
+	return at, false, err
 }
 
 // requireTimeZone loads the zone of the time_zone parameter. It reports a problem if no zone is set.

@@ -11,8 +11,8 @@
 //   - A SKU is imported completely or not at all (holdback.go, merge.go).
 //   - Nothing that could change a quantity is guessed. If the file shows that the plain reading is wrong, the rows are
 //     rejected (holdback.go, captions.go, totals.go). If it only suggests so, the rows stay valid, and the file gets a
-//     Doubt, which becomes a question for a person and a warning for a script (unknown_columns.go, withdrawn.go,
-//     pack_sizes.go, doubts.go).
+//     Doubt, which becomes a question for a person. In a script, it rejects the rows that would put units on sale
+//     (unknown_columns.go, withdrawn.go, pack_sizes.go, doubts.go).
 //   - A question is asked only if its answers give different results.
 //
 // The heuristics are frozen. Add or widen a rule only for a real file that Read misreads without an error, a question

@@ -14,12 +14,11 @@ const (
 	maxDoubtfulColumns = 8
 	// maxChance is the probability up to which a pattern in the cells is not considered a coincidence.
 	maxChance = 0.01
-	// effectOfUnknownColumns is the sentence of a warning that says how the import treats unknown columns.
-	effectOfUnknownColumns = "The import does not use that information."
 )
 
-// Doubt describes a sign that the plain reading of the quantities may be wrong. The rows are valid. The warning is
-// among the warnings of the affected rows, or among the QuantityWarnings of the file.
+// Doubt describes a sign that the plain reading of the quantities may be wrong. The rows are valid, and the
+// import decides whether they put units on sale. The warning is among the warnings of the affected rows, or among the
+// QuantityWarnings of the file.
 type Doubt struct {
 	Question api.ImportPart
 	Warning  *api.ImportWarning
@@ -94,14 +93,20 @@ func (t *table) doubtDeductions(columns []*column, rows []int) {
 		options = append(options, api.ImportOption{
 			Value:  t.mappingFor("reserved", append(slices.Clone(reserved), c)),
 			Result: "Subtract " + name + " as reserved units" + outcome(*deduct(&units, &value)),
-		}, api.ImportOption{
-			Value:  t.mappingFor("available", []*column{c}),
-			Result: "Use " + name + " as the available units" + outcome(value),
 		})
+		if !t.IsCount { // A count does not use the available units.
+			options = append(options, api.ImportOption{
+				Value:  t.mappingFor("available", []*column{c}),
+				Result: "Use " + name + " as the available units" + outcome(value),
+			})
+		}
 	}
 	reason := "The numbers in " + listColumns(columns) + " could be the reserved or the available part of the stock."
-	warning := newWarning(api.ImportWarningPossibleDeduction, columns[0], reason+" "+effectOfUnknownColumns)
-	t.addDoubt(reason, options, warning, affected)
+	warning := newWarning(api.ImportWarningPossibleDeduction, columns[0], reason)
+	t.addDoubt(reason, options, warning)
+	for _, i := range affected {
+		t.Rows[i].AddedUnitsWarnings = append(t.Rows[i].AddedUnitsWarnings, warning)
+	}
 }
 
 // doubtEmptyAvailableCells raises a doubt about the rows that put their stock on sale because their available cell is
@@ -132,8 +137,9 @@ func (t *table) doubtEmptyAvailableCells(available *column, rows []int) {
 		Result: "Do not use " + name + ": " + example + " is not imported",
 	}}
 	reason := "The empty cells in " + listColumns([]*column{available}) + " could mean that no units are available."
-	effect := "The import uses " + name + " in those rows."
-	t.addDoubt(reason, options, newWarning(api.ImportWarningPossibleDeduction, available, reason+" "+effect), affected)
+	warning := newWarning(api.ImportWarningPossibleDeduction, available, reason+" The import would use "+name+" in those rows.")
+	t.addDoubt(reason, options, warning)
+	t.warnIfCreated(affected, warning)
 }
 
 // doubtTracking raises one doubt about all yes/no columns in which one value marks only rows without stock.
@@ -162,8 +168,9 @@ func (t *table) doubtTracking(flags []*column, rows []int) {
 	options = slices.Insert(options, 0, t.ignoreOption(columns, ": "+t.skuAt(affected[0])+" is sold out"))
 	reason := "The rows that are marked in " + listColumns(columns) +
 		" have no stock, so they could be items that never sell out."
-	warning := newWarning(api.ImportWarningPossiblyUntracked, columns[0], reason+" "+effectOfUnknownColumns)
-	t.addDoubt(reason, options, warning, affected)
+	warning := newWarning(api.ImportWarningPossiblyUntracked, columns[0], reason+" The import does not use that information.")
+	t.addDoubt(reason, options, warning)
+	t.warnIfCreated(affected, warning)
 }
 
 // marksRowsWithoutStock reports whether none of the marked rows has stock, although other rows do. The marked rows must
@@ -178,12 +185,16 @@ func (t *table) marksRowsWithoutStock(marked, rows []int) bool {
 	return withoutStock < len(rows) && (2*len(marked) >= withoutStock || chance <= maxChance)
 }
 
-// addDoubt records a doubt. It completes the warning with advice on how to answer, and adds it to the affected rows.
-func (t *table) addDoubt(reason string, options []api.ImportOption, warning *api.ImportWarning, affected []int) {
+// addDoubt records a doubt. It completes the warning with advice on how to answer.
+func (t *table) addDoubt(reason string, options []api.ImportOption, warning *api.ImportWarning) {
 	warning.Detail += " Choose whether to use or ignore such a column."
 	warning.Hint = t.columnsHint(options)
 	t.Doubts = append(t.Doubts, newDoubt("columns", reason, options, warning))
-	for _, i := range affected {
+}
+
+// warnIfCreated adds a warning to the NewSKUWarnings of rows.
+func (t *table) warnIfCreated(rows []int, warning *api.ImportWarning) {
+	for _, i := range rows {
 		t.Rows[i].NewSKUWarnings = append(t.Rows[i].NewSKUWarnings, warning)
 	}
 }

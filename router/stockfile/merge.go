@@ -196,13 +196,12 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	r.RestockIsUnedited = r.RestockIsUnedited || other.RestockIsUnedited
 	r.ExportedOnHand = addOptional(r.ExportedOnHand, other.ExportedOnHand)
 	r.NewSKUWarnings = append(r.NewSKUWarnings, other.NewSKUWarnings...)
-	r.NotForSaleWarning = cmp.Or(r.NotForSaleWarning, other.NotForSaleWarning)
+	r.AddedUnitsWarnings = append(r.AddedUnitsWarnings, other.AddedUnitsWarnings...)
 	if r.Counted != nil || other.Counted != nil { // A location that was not counted keeps its previous quantity.
 		r.Counted = addOptional(cmp.Or(r.Counted, r.previousOnHand), cmp.Or(other.Counted, other.previousOnHand))
 	}
-	if other.ExportedAt != r.ExportedAt {
-		r.ExportedAt = 0
-	}
+	r.ExportedAt = min(cmp.Or(r.ExportedAt, other.ExportedAt), cmp.Or(other.ExportedAt, r.ExportedAt))
+	r.Reserved = min(r.Reserved+other.Reserved, maxSum)
 	r.addUnitsOf(other)
 	if keepFirst { // Only the row with the quantity counts, and its own reserved units are already subtracted.
 		r.excessReserved = 0
@@ -231,7 +230,7 @@ func (r *Row) mergeRestockTime(other *Row) {
 	case !other.mayHaveUnits():
 	case !r.mayHaveUnits():
 		r.HappenedAt = other.HappenedAt
-		r.ArrivalDay = other.ArrivalDay
+		r.ArrivalDay, r.arrivalHasOffset = other.ArrivalDay, other.arrivalHasOffset
 	case r.HappenedAt != other.HappenedAt:
 		r.addSKUProblem(&cellProblem{text: "whose rows arrived at different times: use one restock reference for each time"})
 	}

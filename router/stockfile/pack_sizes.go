@@ -115,7 +115,7 @@ func (t *table) doubtPackSizes() {
 		for _, other := range others[:min(len(others), maxDoubtfulColumns)] {
 			options = append(options, t.stockOption(c.Field, other))
 		}
-		advice := " The import uses it as the stock. Confirm the column, or choose another one."
+		advice := " Confirm the column, or choose another one."
 		warning := newWarning(api.ImportWarningPossiblyNotStock, c, reason+advice)
 		warning.Hint = t.columnsHint(options)
 		t.Doubts = append(t.Doubts, newDoubt("columns", reason, options, warning))

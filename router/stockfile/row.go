@@ -2,6 +2,7 @@ package stockfile
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -18,11 +19,13 @@ type Row struct {
 	SKU, Name             string
 	InitialOrRestockUnits *int64   // The initial stock of a new SKU, including its safety stock, or the units of a restock.
 	Counted               *int64   // The units on hand according to an inventory count.
-	Booked                *int64   // The book inventory at the time of the export (see api.SKU).
+	Reserved              int64    // The part of Counted that the file sets aside, for example for orders.
+	Booked                *int64   // The book inventory of an export. It reveals unedited rows if ExportedOnHand is nil.
 	CountedAt             api.Time // The time of the count, or zero if the row has none.
 	HappenedAt            api.Time // The time at which the units of a restock arrived, or zero if the row has none.
 
-	// ArrivalDay is HappenedAt in the file's time zone if the row has only a date. Otherwise, it is zero.
+	// ArrivalDay is HappenedAt in the file's time zone if the row has only a date. Otherwise, it is zero. Many systems
+	// write a date as midnight, so that time counts as none.
 	ArrivalDay time.Time
 
 	// CountedFromOnHandColumn reports that Counted comes from the on_hand column. In an export without
@@ -40,7 +43,7 @@ type Row struct {
 	// SkipReason says why the row is not imported, such as "a total of other rows". It is empty for other rows.
 	SkipReason string
 
-	// ExportedAt is the time at which Booked was exported, or zero if it is unknown.
+	// ExportedAt is the time at which the row was exported, or zero if it is not from an export.
 	ExportedAt api.Time
 
 	// ExportedOnHand is the stock on hand at the time of the export, or nil if it is unknown.
@@ -59,9 +62,8 @@ type Row struct {
 	// NewSKUWarnings contains the warnings that apply if the row creates a SKU. Rows share them.
 	NewSKUWarnings []*api.ImportWarning
 
-	// NotForSaleWarning is set if the file says that the item is not for sale. It applies if the row creates a SKU or
-	// adds to its stock.
-	NotForSaleWarning *api.ImportWarning
+	// AddedUnitsWarnings contains the warnings that apply if the row creates a SKU or adds to its stock. Rows share them.
+	AddedUnitsWarnings []*api.ImportWarning
 
 	// MergeWarning is set if the row combines rows that differ in a column such as the size, or adds up rows that
 	// all have the same quantity.
@@ -86,6 +88,7 @@ type Row struct {
 	addedSafetyStock      int64  // The part of InitialOrRestockUnits that was added to the available units.
 	excessReserved        int64  // The reserved units beyond the row's stock. Other rows of the SKU must cover them.
 
+	arrivalHasOffset   bool           // The cell of ArrivalDay has its own UTC offset.
 	hasInvalidQuantity bool           // A quantity cell is neither empty nor a valid number.
 	mayContinueSKU     bool           // The row has no SKU, and does not name another item than the row above.
 	namesOwnItem       bool           // The row has no SKU, but a name or barcode of its own, and no word for "total".
@@ -152,35 +155,54 @@ func (r *Row) AppendJSON(b []byte, withCounts bool) []byte {
 	if r.Untracked {
 		b = appendMember(b, "untracked", true)
 	}
-	if !withCounts {
-		b = appendMember(b, "on_hand", r.InitialOrRestockUnits)
-		if !r.ArrivalDay.IsZero() { // The request must have the file's time zone.
-			b = appendMember(b, "happened_at", r.ArrivalDay.Format(time.DateOnly))
-		} else if r.HappenedAt != 0 {
-			b = appendMember(b, "happened_at", r.HappenedAt)
-		}
-		return append(b, "}\n"...)
-	}
-	var available *int64
-	if r.InitialOrRestockUnits != nil {
-		available = new(*r.InitialOrRestockUnits - r.safetyStock())
-	}
-	b = appendMember(b, "available", available)
-	b = appendMember(b, "booked", r.Booked)
-	switch {
-	case r.CheckUsableAsCount() != nil:
-	case r.CountedFromOnHandColumn:
-		b = appendMember(b, "on_hand", r.Counted)
-	default:
-		b = appendMember(b, "counted", r.Counted)
-	}
-	if r.CountedAt != 0 {
-		b = appendMember(b, "counted_at", r.CountedAt)
-	}
 	if r.ExportedAt != 0 {
 		b = appendMember(b, "exported_at", r.ExportedAt)
 	}
+	if withCounts {
+		return append(r.appendCountMembers(b), "}\n"...)
+	}
+	b = appendMember(b, "on_hand", r.InitialOrRestockUnits)
+	switch {
+	case r.arrivalHasOffset:
+		b = appendMember(b, "happened_at", r.ArrivalDay.Format(time.RFC3339))
+	case !r.ArrivalDay.IsZero(): // The request must have the file's time zone.
+		b = appendMember(b, "happened_at", r.ArrivalDay.Format(time.DateOnly))
+	case r.HappenedAt != 0:
+		b = appendMember(b, "happened_at", r.HappenedAt)
+	}
 	return append(b, "}\n"...)
+}
+
+// appendCountMembers appends the members with which the row counts an existing SKU, or creates a new one.
+func (r *Row) appendCountMembers(b []byte) []byte {
+	var available, booked, countedAsOnHand, counted *int64
+	if r.InitialOrRestockUnits != nil {
+		available = new(*r.InitialOrRestockUnits - r.safetyStock())
+	}
+	if r.ExportedOnHand == nil {
+		booked = r.Booked
+	}
+	b = appendMember(b, "available", available)
+	b = appendMember(b, "booked", booked) // Even null marks the line as Stockade's own format.
+	if r.CountedAt != 0 {
+		b = appendMember(b, "counted_at", r.CountedAt)
+	}
+	if r.CheckUsableAsCount() != nil {
+		return b
+	}
+	if r.CountedFromOnHandColumn {
+		countedAsOnHand = r.Counted
+	} else {
+		counted = r.Counted
+	}
+	if r.Reserved != 0 {
+		b = appendMember(b, "reserved", r.Reserved)
+	}
+	b = appendMember(b, "on_hand", countedAsOnHand)
+	if r.table.allowsUncountedRows() || r.table.quantityColumnIndex() < 0 {
+		return appendMember(b, "on_hand_new", counted)
+	}
+	return appendMember(b, "counted", counted)
 }
 
 // appendMember appends a comma and a member of a JSON object.
@@ -219,6 +241,11 @@ func (r *Row) SkipError() api.FieldError {
 	return err
 }
 
+// CellError returns an error about the row's cell for a field, which must have a column.
+func (r *Row) CellError(field, detail string) api.FieldError {
+	return r.table.cellError(r.table.columnFor(field), detail)
+}
+
 // MissingColumnError returns an error about a field for which the file has no column.
 func (r *Row) MissingColumnError(field, detail string) api.FieldError {
 	return r.table.cellError(&column{ImportColumn: api.ImportColumn{Field: field, Heading: field}}, detail)
@@ -251,7 +278,7 @@ func (r *Row) LacksQuantityColumn() bool { return !r.table.isJSON && r.table.qua
 func (r *Row) CheckUsableAsCount() *api.FieldError {
 	t := r.table
 	i := t.quantityColumnIndex()
-	if i < 0 || t.columnFor("on_hand") != nil || t.columnFor("counted") != nil {
+	if i < 0 || t.countColumn() != nil {
 		return nil
 	}
 	c := t.columns[i]
@@ -260,3 +287,35 @@ func (r *Row) CheckUsableAsCount() *api.FieldError {
 	err.Hint = api.NewHint("columns", "on_hand="+c.displayName())
 	return &err
 }
+
+// HasEmptyCount reports whether the row lacks the count that its file should have. Some systems write no number for an
+// item that has run out, so such a row can mean either 0 or "not counted".
+func (r *Row) HasEmptyCount() bool {
+	t := r.table
+	return r.Counted == nil && t.countColumn() != nil && !t.allowsUncountedRows()
+}
+
+// EmptyCountError returns the error for a row for which HasEmptyCount is true. detail continues the name of the column.
+func (r *Row) EmptyCountError(detail string) api.FieldError {
+	return r.table.cellError(r.table.countColumn(), detail)
+}
+
+// countColumn returns the column from which a count takes its quantity, or nil if there is none.
+func (t *table) countColumn() *column { return cmp.Or(t.columnFor("counted"), t.columnFor("on_hand")) }
+
+// allowsUncountedRows reports whether an empty count means "not counted", as in an export and in Shopify's "On hand (new)".
+func (t *table) allowsUncountedRows() bool {
+	counted := t.columnFor("counted")
+	isExport := t.columnFor("exported_at") != nil || t.columnFor("exported_on_hand") != nil
+	return isExport || counted != nil && normalizeForMatching(counted.Heading) == "onhandnew"
+}
+
+// AddZeroCount adds a row that counts no units of a SKU that the file omits. The row has the line number 0.
+func (f *File) AddZeroCount(sku string) (*Row, error) {
+	row := &Row{LineNumbers: []int{0}, SKU: sku, Counted: new(int64(0)), table: f.Rows[0].table}
+	f.Rows = append(f.Rows, row)
+	return row, f.UseMemory(memoryPerRow + memoryOfCell(sku))
+}
+
+// IsAdded reports whether the row comes from AddZeroCount.
+func (r *Row) IsAdded() bool { return r.LineNumbers[0] == 0 }

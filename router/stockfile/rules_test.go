@@ -103,7 +103,7 @@ func TestEmptyAvailableCell(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if detail := f.Doubts[0].Warning.Detail; !strings.Contains(detail, `uses "Stock" in those rows`) {
+	if detail := f.Doubts[0].Warning.Detail; !strings.Contains(detail, `would use "Stock" in those rows`) {
 		t.Errorf("the warning is %q, want one that names the column that is used", detail)
 	}
 }

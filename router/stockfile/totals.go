@@ -118,7 +118,7 @@ func (t *table) doubtSubtotals(rows []*Row, sign subtotalSign) {
 		{Value: "goods", Result: fmt.Sprintf("Import such rows: %s has %d", example, *rows[0].InitialOrRestockUnits)},
 		{Value: "skip", Result: sign.effectOfSkip + " such rows: " + example + " is not imported"},
 	}
-	advice := " The import treats such rows as products. " + sign.remedy + ", or choose how to treat such rows."
+	advice := " " + sign.remedy + ", or choose how to treat such rows."
 	warning := newWarning(api.ImportWarningPossiblyNotStock, t.columnFor("sku"), reason+advice)
 	warning.Hint = api.NewHint("sums", "goods", "skip")
 	t.Doubts = append(t.Doubts, newDoubt("sums", reason, options, warning))

@@ -116,9 +116,14 @@ type withdrawal struct {
 func (r *Row) mayBeSold() bool {
 	isValid := r.SKU != "" && r.SkipReason == "" && r.Errors == nil
 	isPositive := func(units *int64) bool { return units != nil && *units > 0 }
-	allowsBackorders := r.Policy["backorder_limit"] != nil
-	isUnlimited := r.trackingMarks&markedUntracked != 0 || r.SetsTracked(false)
-	return isValid && (isPositive(r.InitialOrRestockUnits) || isPositive(r.Counted) || isUnlimited || allowsBackorders)
+	isMarkedUntracked := r.trackingMarks&markedUntracked != 0
+	return isValid && (isPositive(r.InitialOrRestockUnits) || isPositive(r.Counted) || isMarkedUntracked || r.SellsWithoutStock())
+}
+
+// SellsWithoutStock reports whether a SKU that is created from the row can be sold with no units on hand.
+func (r *Row) SellsWithoutStock() bool {
+	backorderLimit, _ := r.Policy["backorder_limit"].(int64)
+	return r.Untracked || r.SetsTracked(false) || backorderLimit > 0
 }
 
 // doubtWithdrawnRows raises one doubt about all withdrawn rows that would go on sale. The skip parameter settles it.
@@ -160,12 +165,12 @@ func (t *table) doubtWithdrawnRows() {
 	}
 	reason := fmt.Sprintf("Rows that are marked as %s may not be for sale (%d of %s).",
 		strings.Join(names, ", "), len(affected), wording.Count(len(t.Rows), "row"))
-	advice := " The import treats them like other rows. Choose whether to import or skip them."
+	advice := " Choose whether to import or skip them."
 	warning := newWarning(api.ImportWarningPossiblyNotForSale, firstColumn, reason+advice)
 	warning.Hint = t.skipHint(options)
 	t.Doubts = append(t.Doubts, newDoubt("skip", reason, options, warning))
 	for _, r := range affected {
-		r.NotForSaleWarning = warning
+		r.AddedUnitsWarnings = append(r.AddedUnitsWarnings, warning)
 	}
 }
 

@@ -76,7 +76,7 @@ func TestWithdrawnItems(t *testing.T) {
 		t.Fatal(err)
 	}
 	const hint = " [skip=Showroom,keep:draft skip=Showroom,draft]"
-	if w := f.Rows[2].NotForSaleWarning; w == nil || formatHint(w.Hint) != hint || f.Rows[0].NotForSaleWarning != nil {
+	if w := f.Rows[2].AddedUnitsWarnings; len(w) != 1 || formatHint(w[0].Hint) != hint || f.Rows[0].AddedUnitsWarnings != nil {
 		t.Errorf("the warning of the draft's variant is %+v, want one for drafts only with the hint%s", w, hint)
 	}
 }

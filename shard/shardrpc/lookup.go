@@ -41,12 +41,6 @@ func (d *Dispatcher) PreviewCounts(
 	return response.OnHandAfterCounts, err
 }
 
-// ReadMaxBooked returns the highest book inventory that a count of each SKU may state.
-func (d *Dispatcher) ReadMaxBooked(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]allocator.Quantity, error) {
-	response, err := d.lookupSKUs(ctx, SKULookupRequest{Shard: anchor, SKUs: skus, WithMaxBooked: true})
-	return response.MaxBooked, err
-}
-
 // PreviewShipments returns the unshipped units of each SKU that one shard sold before the SKU's cutoff.
 func (d *Dispatcher) PreviewShipments(
 	ctx context.Context, shard allocator.ShardID, skus []allocator.SKU, cutoffs []allocator.Millis,
@@ -71,7 +65,6 @@ func (d *Dispatcher) lookupSKUs(ctx context.Context, request SKULookupRequest) (
 		response, err = n.LookupSKUs(ctx, request)
 		complete := len(response.Exists) == len(request.SKUs) &&
 			(!request.WithShipmentState || len(response.ShipmentStates) == len(request.SKUs)) &&
-			(!request.WithMaxBooked || len(response.MaxBooked) == len(request.SKUs)) &&
 			len(response.UnitsSoldBefore) == len(request.ShipmentCutoffs) &&
 			len(response.OnHandAfterCounts) == len(request.PreviewCounts) &&
 			len(response.Fingerprints) == len(request.IdempotencyKeys)

@@ -295,8 +295,8 @@ export interface BulkResult {
   /** The stock that `sold_before` would leave. Present only in a dry run, if any of the SKUs has committed units. */
   shipments?: ShipmentReport
   /**
-   * Present if a `delta` or a `sold_before` without `happened_at` affects SKUs that were counted in the last 24 hours.
-   * Absent in a retry.
+   * Present if a `delta` or a `sold_before` without `happened_at` affects SKUs that were counted in the last seven
+   * days. Absent in a retry.
    */
   recent_counts?: RecentCounts
   /**
@@ -707,9 +707,9 @@ export interface ImportPart {
   /** Whether the setting is ambiguous. If so, the affected rows are rejected until you set the parameter. */
   asked?: boolean
   /**
-   * Whether another reading is plausible and would change the stock of some SKUs. The import uses the first option and
-   * reports a warning, so an interactive client should ask before it imports. To choose an option, set the parameter to
-   * its value. If your request already has `columns`, append the value after a comma.
+   * Whether another reading is plausible and would change the stock of some SKUs. The import rejects the rows that
+   * would put units on sale, so an interactive client should ask before it imports. To choose an option, set the
+   * parameter to its value. If your request already has `columns`, append the value after a comma.
    */
   doubtful?: boolean
   /** The values that you can choose from. */
@@ -993,7 +993,7 @@ export interface PurchaseToken {
 }
 
 /**
- * The SKUs of an undated stock movement that were counted in the last 24 hours. If the movement came before such a
+ * The SKUs of an undated stock movement that were counted in the last seven days. If the movement came before such a
  * count, the count already includes its units, so the request needs `happened_at`.
  */
 export interface RecentCounts {
@@ -2346,6 +2346,11 @@ export interface RestockRequest {
   key?: string | undefined
   /** When the units were received. The default is now. */
   happened_at?: string | undefined
+  /**
+   * The codes of the objections to override, separated by commas. An unknown code gets 400. The parameter does not
+   * count toward the idempotency of a request, so you can repeat a rejected request with the same key.
+   */
+  allow?: string | undefined
 }
 
 export interface AdjustRequest {
@@ -3719,6 +3724,9 @@ export class Stockade {
    * again. In that case, only the book inventory (`booked`) increases. The book inventory is the running total of all
    * reported stock movements.
    *
+   * This operation serves live feeds, so it meets the objection `may-be-counted` only if the request has the parameter
+   * `allow`. To check a delivery that a person enters, send `allow=none`.
+   *
    * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
    * the same key.
@@ -3736,6 +3744,9 @@ export class Stockade {
    * the SKU since then, Stockade assumes that the count already included the units, and does not add them to `on_hand`
    * again. In that case, only the book inventory (`booked`) increases. The book inventory is the running total of all
    * reported stock movements.
+   *
+   * This operation serves live feeds, so it meets the objection `may-be-counted` only if the request has the parameter
+   * `allow`. To check a delivery that a person enters, send `allow=none`.
    *
    * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with

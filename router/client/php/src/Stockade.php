@@ -1370,6 +1370,9 @@ class Stockade extends Client
      * `on_hand` again. In that case, only the book inventory (`booked`) increases. The book inventory is the running
      * total of all reported stock movements.
      *
+     * This operation serves live feeds, so it meets the objection `may-be-counted` only if the request has the
+     * parameter `allow`. To check a delivery that a person enters, send `allow=none`.
+     *
      * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
      * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
      * the same key.
@@ -1384,6 +1387,9 @@ class Stockade extends Client
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
      * @param string|null $happened_at When the units were received. The default is now.
+     * @param string|null $allow The codes of the objections to override, separated by commas. An unknown code gets 400.
+     *     The parameter does not count toward the idempotency of a request, so you can repeat a rejected request with
+     *     the same key.
      * @return SKU | SKUVersion
      */
     public function restock(
@@ -1392,9 +1398,10 @@ class Stockade extends Client
         ?string $reference = null,
         ?string $key = null,
         ?string $happened_at = null,
+        ?string $allow = null,
     ): array {
         $key = self::keyOrNewKey($key);
-        return $this->send('POST', '/v1/skus/{sku}/restock', \get_defined_vars(), responseFields: ['sku', 'version']);
+        return $this->send('POST', '/v1/skus/{sku}/restock', \get_defined_vars(), responseFields: ['sku', 'version'], query: ['allow']);
     }
 
     /**

@@ -1,0 +1,157 @@
+package imports
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/problems"
+)
+
+// Two rules compare a file with the SKUs that it does not name. A new SKU may be another spelling of one of them, and a count
+// may be meant to cover them. An import reads the catalog once for both.
+
+// unnamedSKUs describes the existing SKUs that no row of the file names.
+type unnamedSKUs struct {
+	bySpelling map[string]string // Those that resemble a new SKU, by the result of foldSKU.
+	omitted    []string          // Those that a complete count would have named.
+}
+
+// compareWithCatalog returns the existing SKUs that resemble new ones, by the result of foldSKU. It also adds the rows for the
+// parameter missing.
+func (im *Import) compareWithCatalog(ctx context.Context) (similar map[string]string, err error) {
+	isNewSpelling := make(map[string]bool)
+	for i, row := range im.File.Rows {
+		if s := &im.steps[i]; s.err == nil && s.Outcome == api.ImportCreated && !im.Allowed.Has(api.ObjectionSimilarSKU) {
+			isNewSpelling[foldSKU(row.SKU)] = true
+		}
+	}
+	isNeeded := len(isNewSpelling) > 0 || im.ZeroesMissing
+	listsOmitted := im.RecordsInventoryCounts && (im.ReportsOmitted || im.ZeroesMissing)
+	if !isNeeded && !listsOmitted {
+		return nil, nil
+	}
+	unnamed, err := im.readUnnamedSKUs(ctx, isNewSpelling, listsOmitted)
+	switch {
+	case err != nil && isNeeded:
+		return nil, err
+	case err == nil && listsOmitted:
+		im.omittedCount = new(len(unnamed.omitted))
+	}
+	if im.ZeroesMissing {
+		return unnamed.bySpelling, im.addRowsForMissingSKUs(ctx, unnamed.omitted)
+	}
+	return unnamed.bySpelling, nil
+}
+
+// readUnnamedSKUs reads the catalog. isNewSpelling contains the results of foldSKU for the new SKUs.
+func (im *Import) readUnnamedSKUs(ctx context.Context, isNewSpelling map[string]bool, listsOmitted bool) (unnamed unnamedSKUs, err error) {
+	isNamed := im.NamedSKUs()
+	var selection router.SKUSelection
+	if len(isNewSpelling) == 0 {
+		selection.Prefix = im.CountedPrefix
+	}
+	err = router.Retry(ctx, func() error {
+		unnamed = unnamedSKUs{bySpelling: make(map[string]string)}
+		return im.Router.ForEachSKUPage(ctx, selection, func(page []allocator.SKUSummary) error {
+			for i := range page {
+				sku := string(page[i].SKU)
+				if isNamed[sku] {
+					continue
+				}
+				if len(isNewSpelling) > 0 && isNewSpelling[foldSKU(sku)] {
+					unnamed.bySpelling[foldSKU(sku)] = sku
+				}
+				hasOwnStock := !page[i].Policy.Untracked && !page[i].Policy.IsBundle
+				if listsOmitted && im.ShouldCount(sku, hasOwnStock, api.Time(page[i].Created)) {
+					unnamed.omitted = append(unnamed.omitted, sku)
+				}
+			}
+			return nil
+		})
+	})
+	return unnamed, err
+}
+
+// NamedSKUs returns the set of the SKUs in all rows, including skipped and invalid ones.
+func (im *Import) NamedSKUs() map[string]bool {
+	isNamed := make(map[string]bool, len(im.File.Rows))
+	for _, row := range im.File.Rows {
+		isNamed[row.SKU] = true
+	}
+	return isNamed
+}
+
+// ShouldCount reports whether a complete count would have a row for a SKU. A count knows nothing of a SKU that was created
+// after it.
+func (im *Import) ShouldCount(sku string, hasOwnStock bool, createdAt api.Time) bool {
+	isNewer := im.DefaultCountedAt != 0 && createdAt > im.DefaultCountedAt
+	return hasOwnStock && !isNewer && strings.HasPrefix(sku, im.CountedPrefix)
+}
+
+// foldSKU returns a text that is equal for names that differ only in case, Unicode form or leading zeros.
+func foldSKU(name string) string { return strings.TrimLeft(foldCase(name), "0") }
+
+// foldCase returns a text that is equal for names that differ only in case or Unicode form.
+func foldCase(name string) string { return strings.ToLower(norm.NFKC.String(name)) }
+
+// RowsWithSimilarSKUs returns the set of the rows whose SKU resembles that of another row. The CLI sends them together,
+// because a request that names both spellings meets no objection.
+func (im *Import) RowsWithSimilarSKUs() map[int]bool {
+	similar := make(map[int]bool)
+	firstRows := make(map[string]int, len(im.File.Rows))
+	for i, row := range im.File.Rows {
+		if first, seen := firstRows[foldSKU(row.SKU)]; seen {
+			similar[first], similar[i] = true, true
+		} else {
+			firstRows[foldSKU(row.SKU)] = i
+		}
+	}
+	return similar
+}
+
+// addRowsForMissingSKUs adds a count of 0 for each omitted SKU. It spares a SKU that holds the units of a temporary
+// allocation, because those are on the shelf of their source.
+func (im *Import) addRowsForMissingSKUs(ctx context.Context, omitted []string) error {
+	var existing map[string]*currentSKU
+	err := router.Retry(ctx, func() (err error) {
+		existing, err = im.readExistingSKUs(ctx, omitted)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for _, sku := range omitted {
+		current := existing[sku]
+		if current == nil || current.hasAllocations {
+			continue
+		}
+		row, err := im.File.AddZeroCount(sku)
+		if err != nil {
+			return err
+		}
+		im.steps = append(im.steps, step{})
+		im.planStep(&im.steps[len(im.steps)-1], row, current)
+	}
+	return nil
+}
+
+// keepMissingSKUsIfUnclear rejects the rows that addRowsForMissingSKUs has added, if the file has a rejected row for an unknown
+// SKU. That row may mean one of the missing SKUs.
+func (im *Import) keepMissingSKUsIfUnclear(existing map[string]*currentSKU) {
+	unclearLine := 0
+	for i, row := range im.File.Rows {
+		switch s := &im.steps[i]; {
+		case row.IsAdded() && unclearLine != 0:
+			s.err = &problems.Error{Code: problems.InvalidRequest, Detail: fmt.Sprintf("SKU %s is not set to 0, because line %d "+
+				"names no existing SKU and could mean this one. Correct or delete that line", row.SKU, unclearLine)}
+		case unclearLine == 0 && s.err != nil && row.SkipReason == "" && existing[row.SKU] == nil:
+			unclearLine = row.LineNumbers[0]
+		}
+	}
+}
