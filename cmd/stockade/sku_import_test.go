@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"stockade/cmd/stockade/commands/skucmd"
@@ -19,8 +20,8 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// TestImportUploadsFile checks that the command sends a file unchanged and prints the node's summary. If the upload
-// fails, the command must send the rows, and must treat them as a retry only if the upload may have been applied.
+// TestImportUploadsFile checks that the command sends a file unchanged and prints the node's summary. After a temporary
+// failure, the command must upload the file again. It must send the rows only if the node rejects the whole file.
 func TestImportUploadsFile(t *testing.T) {
 	const file = "Article;Text;Stock\nmug;a long text;7\n"
 	path := testfile.Write(t, "stock.csv", file)
@@ -34,8 +35,8 @@ func TestImportUploadsFile(t *testing.T) {
 			fmt.Fprint(w, `{"plan":"a-b","created":1}`)
 		}, exitOK, []string{`"plan":"a-b"`, `"created":1`}},
 		{"temporary rejection", func(w http.ResponseWriter) {
-			fmt.Fprint(w, `{"created":4,"refused":1,"reasons":[{"code":"shard-unavailable"}]}`)
-		}, exitOK, []string{`"created":4`, `"same":1`, `"refused":0`}},
+			fmt.Fprint(w, `{"created":1,"refused":1,"reasons":[{"code":"shard-unavailable"}]}`)
+		}, exitOK, []string{`"created":2`, `"same":0`, `"refused":0`}},
 		{"too many rows", func(w http.ResponseWriter) {
 			w.WriteHeader(http.StatusBadRequest)
 			_ = json.NewEncoder(w).Encode(problems.New(problems.InvalidRequest, "The body is too large."))
@@ -46,11 +47,15 @@ func TestImportUploadsFile(t *testing.T) {
 		}, exitOK, []string{`"id":"first"`, `"same":1`}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			var uploads atomic.Int64
 			node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				body, _ := io.ReadAll(r.Body)
+				isUpload := string(body) == file && r.URL.Query().Get("columns") == "sku=Article"
 				switch {
-				case string(body) == file && r.URL.Query().Get("columns") == "sku=Article":
+				case isUpload && uploads.Add(1) == 1:
 					c.upload(w)
+				case isUpload:
+					fmt.Fprint(w, `{"created":1,"refused":1,"reasons":[{"code":"sku-exists","matches_file":true,"count":1}]}`)
 				default:
 					exists := problems.New("sku-exists", "It exists.")
 					_ = json.NewEncoder(w).Encode(api.ImportResult{SKU: "mug", Outcome: api.ImportRefused, Before: 7, Problem: exists})

@@ -1,6 +1,7 @@
 package skucmd
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -31,7 +32,7 @@ func TestImportAsksAboutDoubts(t *testing.T) {
 			if r.Method == http.MethodPost && r.URL.Query().Get("dry_run") == "" {
 				t.Errorf("the command sent %s before it had asked, want only dry runs", r.URL)
 			}
-			fmt.Fprintf(w, `{"sku":"wine","outcome":%q}`, c.outcome)
+			fmt.Fprintf(w, `{"sku":"wine","outcome":%q,"before":1,"after":12}`, c.outcome)
 		}))
 		var prompts strings.Builder
 		im := newInteractiveImporter(t, node.URL, c.answers, &prompts)
@@ -59,9 +60,10 @@ func TestImportAsksAboutSubtotal(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := httptest.NewServer(onlyBatches(func(w http.ResponseWriter, _ *http.Request) {
-		for _, sku := range []string{"K-1", "K-2", "K-0"} {
-			fmt.Fprintf(w, `{"sku":%q,"outcome":"created"}`+"\n", sku)
+	node := httptest.NewServer(onlyBatches(func(w http.ResponseWriter, r *http.Request) {
+		rows, _ := io.ReadAll(r.Body)
+		for range bytes.Lines(rows) {
+			fmt.Fprintln(w, `{"outcome":"created","after":5}`)
 		}
 	}))
 	defer node.Close()
@@ -78,7 +80,7 @@ func TestImportAsksAboutSubtotal(t *testing.T) {
 // onlyBatches rejects the dry run of an upload, so that the command reads the file itself and sends its rows to handler.
 func onlyBatches(handler http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Content-Type") == "application/octet-stream" && r.URL.Query().Has("dry_run") {
+		if r.Header.Get("Content-Type") == "application/octet-stream" {
 			http.Error(w, `{"status":400,"code":"invalid-request"}`, http.StatusBadRequest)
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/wording"
 	"stockade/router/api"
+	"stockade/router/imports"
 	"stockade/router/plan"
 )
 
@@ -31,9 +32,8 @@ func formatPolicyPatch(patch api.MergePatch) string {
 	return strings.Join(all, ", ")
 }
 
-// showImportSummary prints what an import did or, for a dry run, what it would do. hasRecountCutoff says that the user
-// has passed --recount-shipped.
-func showImportSummary(w io.Writer, s *api.ImportSummary, hasRecountCutoff bool) {
+// showImportSummary prints what an import did or, for a dry run, what it would do. im has the user's options.
+func showImportSummary(w io.Writer, s *api.ImportSummary, im *imports.Import) {
 	if s.DryRun {
 		fmt.Fprintf(w, "Dry run: nothing was changed. The import would have this result:\n")
 	}
@@ -58,22 +58,27 @@ func showImportSummary(w io.Writer, s *api.ImportSummary, hasRecountCutoff bool)
 			fmt.Fprintf(w, "%d\t%s\n", line.n, line.what)
 		}
 	}
+	showOmitted(w, s, im)
 	if s.DryRun && s.OnSale > 0 {
 		fmt.Fprintln(w, "To keep new SKUs from going on sale immediately, pass --paused, or --opens-at with a future time.")
 	}
 	showImportSamples(w, s)
 	showCountDifferences(w, s.CountDifferences)
-	showImportShipments(w, s, hasRecountCutoff)
+	showImportShipments(w, s, im.RecountCutoff != 0)
 	for _, r := range s.Reasons {
-		lines := "line"
+		location := "line " + r.Lines
 		if strings.ContainsAny(r.Lines, ",-") {
-			lines = "lines"
+			location = "lines " + r.Lines
+		} else if r.Lines == "" {
+			location = wording.Count(r.Count, "omitted SKU")
 		}
-		fmt.Fprintf(w, "\n%s %s: %s\n", lines, r.Lines, r.Detail)
-		showAdvice(w, r.Code, r.Hint)
+		fmt.Fprintf(w, "\n%s: %s\n", location, r.Detail)
+		if !r.MatchesFile { // A restock would add the units a second time.
+			showAdvice(w, r.Code, r.Hint)
+		}
 	}
 	showImportWarnings(w, s.Warnings)
-	if s.LastCount != nil && s.RecentCounts == nil { // A recent count has a warning instead.
+	if s.LastCount != nil && s.RecentCounts == nil { // A recent count has an objection instead.
 		fmt.Fprintf(w, "\n%s\n", cli.DescribeLastCount(s.LastCount))
 	}
 	fmt.Fprintln(w)
@@ -85,6 +90,18 @@ func showImportSummary(w io.Writer, s *api.ImportSummary, hasRecountCutoff bool)
 		fmt.Fprintf(w, "These SKUs differ only by case: %s\n", strings.Join(s.Similar, ", "))
 	}
 	showImportUndo(w, s)
+}
+
+// showOmitted prints how many SKUs a count does not name.
+func showOmitted(w io.Writer, s *api.ImportSummary, im *imports.Import) {
+	switch {
+	case s.Omitted == nil || *s.Omitted == 0:
+	case im.ZeroesMissing:
+		fmt.Fprintf(w, "These numbers include a count of 0 for %s that the file omits.\n", wording.Count(*s.Omitted, "SKU"))
+	default:
+		fmt.Fprintf(w, "The file omits %s, whose stock is unchanged. To set omitted SKUs to 0, pass --missing zero.\n",
+			wording.Count(*s.Omitted, "SKU"))
+	}
 }
 
 // showImportShipments prints the stock of the SKUs for which the user has said what had shipped. It points out
@@ -105,12 +122,10 @@ func showImportShipments(w io.Writer, s *api.ImportSummary, hasRecountCutoff boo
 
 // mayLeaveStockOutOfDate reports whether a warning is about a quantity that the import did not use.
 func mayLeaveStockOutOfDate(warning api.ImportWarning) bool {
-	return warning.Code == api.ImportWarningQuantityNotApplied || warning.Code == api.ImportWarningAvailableEdited
+	return warning.Code == api.ImportWarningQuantityNotApplied
 }
 
 func showImportWarnings(w io.Writer, warnings []api.ImportWarning) {
-	isOnStandardError := func(warning api.ImportWarning) bool { return warning.Code == api.ImportWarningRecentCount }
-	warnings = slices.DeleteFunc(slices.Clone(warnings), isOnStandardError)
 	if len(warnings) > 0 {
 		fmt.Fprintln(w)
 	}

@@ -189,9 +189,11 @@ func (u *importUndo) readHeader(header http.Header) {
 
 // addToSummary sets the summary's ID to the arguments for "stockade sku undo".
 func (u *importUndo) addToSummary(s *api.ImportSummary) {
-	s.ID = strings.Join(u.ids, " ")
-	s.CannotUndo = u.cannotUndo
+	s.ID = u.arguments()
+	s.CannotUndo = cmp.Or(u.cannotUndo, s.CannotUndo)
 }
+
+func (u *importUndo) arguments() string { return strings.Join(u.ids, " ") }
 
 // showImportUndo prints how to undo an import, or why that is not possible.
 func showImportUndo(w io.Writer, s *api.ImportSummary) {
