@@ -16,6 +16,7 @@ const (
 	reportsEachOrder shippingHabit = "orders"
 	reportsPickups   shippingHabit = "pickups" // The carrier takes all orders that were sold before a deadline.
 	reportsNothing   shippingHabit = "silent"  // The shop has pickups too, but only its counts say what has left.
+	countsNightly    shippingHabit = "nightly" // The shop reports each order, and its ERP counts all shelves every night.
 )
 
 const (
@@ -61,6 +62,7 @@ type paper struct {
 	soldBefore time.Time // The order deadline of a pickup.
 	// ordersThatLeft is "none", "all" or an order deadline. Only the counts of a shop that reports nothing have it.
 	ordersThatLeft string
+	isNightly      bool   // The count comes from the ERP, and is imported before the next sale.
 	isMistake      bool   // The movement never happened, so it must be undone.
 	follows        *paper // The document that must be entered first, or nil.
 }
@@ -71,6 +73,7 @@ type paperRow struct {
 	at      time.Time
 	// followsCountOfDay means that the product was counted earlier on the day of the movement.
 	followsCountOfDay bool
+	unshipped         int64 // The sold units among those of a count.
 }
 
 // shelfShop is a shop with its warehouse.
@@ -95,9 +98,10 @@ func (s *shelfShop) nextName(prefix string) string {
 	return fmt.Sprintf("%s-%s-%04d", s.habit, prefix, s.serialNumber)
 }
 
-// addProduct puts a new product on a shelf.
+// addProduct puts a new product on a shelf. It has more units than any delivery of its first day, which would otherwise look
+// like a repetition of the initial stock.
 func (s *shelfShop) addProduct() *shelfProduct {
-	product := &shelfProduct{sku: s.nextName("sku"), units: 4 + s.rnd.Int64N(8)}
+	product := &shelfProduct{sku: s.nextName("sku"), units: 10 + s.rnd.Int64N(4)}
 	s.products = append(s.products, product)
 	return product
 }
@@ -160,7 +164,7 @@ func (s *shelfShop) write(kind paperKind, rows ...paperRow) *paper {
 func (s *shelfShop) move(product *shelfProduct, units int64) paperRow {
 	product.units += units
 	followsCountOfDay := startOfPaperDay(product.countedAt).Equal(startOfPaperDay(s.now))
-	return paperRow{product, units, s.now, followsCountOfDay}
+	return paperRow{product: product, units: units, at: s.now, followsCountOfDay: followsCountOfDay}
 }
 
 func (s *shelfShop) receiveDelivery() {
@@ -207,7 +211,7 @@ func (s *shelfShop) makeMistake() {
 }
 
 func (s *shelfShop) ship() {
-	if s.habit != reportsEachOrder {
+	if s.habit != reportsEachOrder && s.habit != countsNightly {
 		s.handOverToCarrier()
 		return
 	}
@@ -302,6 +306,18 @@ func (s *shelfShop) countUnexplainedShelves() {
 	products := slices.DeleteFunc(slices.Clone(s.products), func(p *shelfProduct) bool { return !p.needsCount })
 	if len(products) > 0 {
 		s.count(products)
+	}
+}
+
+// countAtNight writes the report of the ERP.
+func (s *shelfShop) countAtNight() {
+	s.passTime()
+	p := s.write(countPaper)
+	p.isNightly = true
+	for _, product := range s.products {
+		p.rows = append(p.rows, paperRow{product: product, units: product.units, at: s.now, unshipped: s.unshippedUnits(product)})
+		product.countedAt = s.now
+		product.needsCount = false
 	}
 }
 

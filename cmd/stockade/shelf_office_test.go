@@ -40,6 +40,7 @@ type paperEntry struct {
 	isUndated      bool // The entry has no time, which means now.
 	hasOnlyDates   bool // The rows of an import have dates without times. Their times are the starts of those days.
 	usesTimeColumn bool // An import has all times in a column, instead of a default in a parameter.
+	file           countFile
 	// These are the parameters shipped and recount_shipped of a count.
 	shipped, recountShipped string
 
@@ -80,6 +81,9 @@ func (s *shelfSimulation) collectPaperwork(shop *shelfShop) {
 		deadline := s.now.Add(maxOtherDelay)
 		if p.kind == countPaper {
 			deadline = s.now.Add(maxCountDelay)
+		}
+		if p.isNightly {
+			deadline = s.now
 		}
 		s.office.addOpenPapers(p, 1)
 		s.schedule(deadline, func() { s.enterPaper(p) })
@@ -130,8 +134,15 @@ func (s *shelfSimulation) enterPaper(p *paper) {
 	e := s.chooseEntry(p)
 	s.office.entries[p] = e
 	isImportedCount := p.kind == countPaper && e.tool.method == byImport
+	if e.isCheckedDelivery() && s.rnd.IntN(2) == 0 {
+		s.forgetTimeOfDelivery(e)
+	}
 	switch {
 	case p.isMistake, e.isUndated:
+	case p.isNightly:
+		s.importRawERPReport(e)
+	case e.file == editedExport && s.rnd.IntN(2) == 0:
+		s.importOutdatedExport(e)
 	case p.kind == movementPaper && e.tool.method == byImport && s.rnd.IntN(2) == 0:
 		s.importWithDates(e)
 	case isImportedCount && s.rnd.IntN(4) == 0:
@@ -173,7 +184,16 @@ func (s *shelfSimulation) chooseEntry(p *paper) *paperEntry {
 	if p.kind != countPaper {
 		wasCountedSince := func(row paperRow) bool { return !row.product.countedAt.Before(row.at) }
 		e.isUndated = s.rnd.IntN(4) == 0 && !slices.ContainsFunc(p.rows, wasCountedSince)
+		needsTime := func(row paperRow) bool { return s.wasCountedWithin(recentCountAge+officeDuration, row) }
+		if e.isCheckedDelivery() && slices.ContainsFunc(p.rows, needsTime) {
+			e.isUndated = false
+		}
 		return e
+	}
+	if p.isNightly {
+		e.tool.method, e.file, e.usesTimeColumn = byImport, erpReport, false
+	} else if e.tool.method == byImport && s.rnd.IntN(3) == 0 {
+		e.file = editedExport
 	}
 	switch {
 	case p.ordersThatLeft != "":
@@ -208,7 +228,7 @@ func (s *shelfSimulation) withErrors(correct *paperEntry) *paperEntry {
 }
 
 // importWithDates imports a delivery note that has only dates. The import must reject a row that has the day of its SKU's
-// last count, and the entry that follows adds that row with its time.
+// last count or creation, and the entry that follows adds that row with its time.
 func (s *shelfSimulation) importWithDates(correct *paperEntry) {
 	e := correct.clone()
 	e.hasOnlyDates = true
@@ -221,8 +241,9 @@ func (s *shelfSimulation) importWithDates(correct *paperEntry) {
 		if row.followsCountOfDay && !isDayOfLastCount {
 			return // As the manual says, a count of that day that is entered later would hide the delivery.
 		}
+		createdAt := s.cluster.readSKU(row.product.sku).CreatedAt.Time()
 		e.rows[i].at = day
-		e.invalidRows[row.product.sku] = isDayOfLastCount
+		e.invalidRows[row.product.sku] = isDayOfLastCount || lastCount.Before(createdAt) && startOfPaperDay(createdAt).Equal(day)
 	}
 	s.compareWithTwins(e, "entry with dates",
 		func() toolResult { return s.enterByImport(e) },

@@ -6,6 +6,7 @@ package main
 //	shelf_model_test.go    moves the goods, and writes the paperwork
 //	shelf_office_test.go   decides when and how each document is entered
 //	shelf_tools_test.go    sends a document through the single routes, a bulk change, an import or the command line
+//	shelf_files_test.go    writes counts as ERPs and spreadsheets do, and omits the times of deliveries
 //	shelf_checks_test.go   has the rules
 //	shelf_errors_test.go   sends requests that must fail, and retries that must change nothing
 //	shelf_upgrade_test.go  starts a cluster of format 11 with stored allocations, and finalizes its upgrade
@@ -60,7 +61,7 @@ type shelfSimulation struct {
 	tally map[string]int // How often each situation has occurred.
 }
 
-// TestShelf runs three shops for some weeks. SHELF_DAYS sets the number of days. The cluster has format 11 for the first
+// TestShelf runs four shops for some weeks. SHELF_DAYS sets the number of days. The cluster has format 11 for the first
 // third of that time.
 func TestShelf(t *testing.T) {
 	suite.Require(t, suite.Full) // It is too slow for the race detector.
@@ -73,7 +74,7 @@ func TestShelf(t *testing.T) {
 			t.Parallel()
 			rnd := rand.New(rand.NewPCG(testseed.Seed(t, shelfDaysEnv), uint64(activeShards)))
 			cluster, node := startShelfClusterOfFormat11(t, activeShards)
-			s := newShelfSimulation(t, rnd, cluster, reportsEachOrder, reportsPickups, reportsNothing)
+			s := newShelfSimulation(t, rnd, cluster, reportsEachOrder, reportsPickups, reportsNothing, countsNightly)
 			shifts := days * shiftsPerDay
 			lastShiftOfFormat11 := max(1, shifts/3)
 			allocations := []*shelfAllocation{
@@ -129,6 +130,9 @@ func (s *shelfSimulation) runShift(isClosing bool) {
 		shop.work(start)
 		if isClosing {
 			shop.countUnexplainedShelves()
+		}
+		if shop.habit == countsNightly && s.now.Hour() == 0 {
+			shop.countAtNight()
 		}
 		s.collectPaperwork(shop)
 	}

@@ -330,9 +330,13 @@ func (s *shelfSimulation) previewAndRunBulkJob(e *paperEntry, r toolRequest) (re
 	r = r.withOption("list_rejected")
 	previewCode := s.send(r.withOption("dry_run"), e.tool.usesCLI, &preview)
 	code := s.send(r, e.tool.usesCLI, &response)
+	if len(preview.Objections) > 0 {
+		previewCode = preview.Objections[0].Code
+	}
 	s.checkPreview(e.skus()[0], previewCode, code)
 	if code != "" {
 		result.rejectAll(e, code)
+		return result, preview, response
 	}
 	for _, rejection := range response.Rejected {
 		result.rejections[rejection.SKU] = rejection.Code
@@ -379,7 +383,12 @@ func (s *shelfSimulation) enterByImport(e *paperEntry) toolResult {
 		withTimes += fmt.Sprintf("%s,%d,%s\n", row.product.sku, row.units, at)
 	}
 	file := withoutTimes
-	if needsTimeColumn {
+	switch {
+	case e.file == editedExport:
+		file = s.editExport(e)
+	case e.file != plainFile:
+		file = writeERPReport(e)
+	case needsTimeColumn:
 		file = withTimes
 	}
 	if e.tool.usesCLI {
