@@ -52,7 +52,7 @@ var stockFiles = []struct{ name, data, query, want, says string }{
 	{"column-twice.csv", "sku,on_hand,on_hand\nW-lamp,40,5\n", "", "", "has more than one column that could be"},
 	{"total.csv", "sku,on_hand\nW-lamp,5\nW-vase,7\nTotal,12\n", "", "lamp=5 vase=7", "a total of other rows"},
 	{"real.csv", "sku,on_hand\nW-LAMP GREEN XL,1\nW-212/L0-54,2\nW-Lämpchen,3\nW-L|PINK,4\nW-SET#2,5\nW-OIL (50ml),6\n\"=\"\"W-00317\"\"\",7\n", "", "00317=7 212/L0-54=2 LAMP GREEN XL=1 L|PINK=4 Lämpchen=3 OIL (50ml)=6 SET#2=5", ""},
-	{"windows.csv", "sku,on_hand,metadata\nW-L\xE4mpchen,5,\"{\"\"name\"\":\"\"Gr\xFCn\"\"}\"\n", "", "Lämpchen=5", ""},
+	{"windows.csv", "sku,on_hand,metadata\nW-L\xE4mpchen,5,\"{\"\"name\"\":\"\"Gr\xFCn\"\"}\"\n", "encoding=windows-1252", "Lämpchen=5", ""},
 	{"lots.csv", "SKU,Lot,Quantity\nW-cream,L1,40\nW-cream,L2,60\n", "rows=add", "cream=100", ""},
 	{"polish.csv", "sku;qty\nW-KO\xA3O;4\n", "encoding=windows-1250", "KOŁO=4", ""},
 	{"marked.ndjson", "\uFEFF{\"sku\":\"W-a\",\"on_hand\":5.0}\n{\"sku\":\"W-b\",\"on_hand\":6,\"sale_starts_at\":null,\"metadata\":null}\n", "", "a=5 b=6", ""},
@@ -224,7 +224,7 @@ func (b *browser) checkImportMapping() {
 }
 
 // checkImportQuestions imports a file with a column that may contain reserved units. The page must ask first, and let
-// the user change the answer. It must also warn about a new SKU that differs from an existing one only in case.
+// the user change the answer. It must also object to a new SKU that differs from an existing one only in case.
 func (b *browser) checkImportQuestions() {
 	b.visit("/#/skus", skuListReady)
 	b.uploadFile("doubt.csv", "SKU,Stock,Promis\nWINE-1,12,5\nBREAD-2,8,0\n")
@@ -244,7 +244,7 @@ func (b *browser) checkImportQuestions() {
 		b.t.Errorf("the import created WINE-%s, want 7 units", units)
 	}
 	b.uploadFile("case.csv", "sku,qty\nwine-1,3\n")
-	b.waitFor(`document.querySelector('.warnings')?.textContent.includes('WINE-1')`)
+	b.waitFor(`document.querySelector('.objections')?.textContent.includes('WINE-1')`)
 }
 
 // checkCaptionQuestion confirms that a column with text above its heading contains stock. Neither that confirmation

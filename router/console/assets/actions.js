@@ -6,7 +6,7 @@
 // settings on which they agree as shared. Its dialogs list the SKUs (sku-choice.js).
 import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, skuLink, text, units, when} from './ui.js';
 import {askToDelete} from './delete-dialog.js';
-import {importDelivery} from './delivery.js';
+import {importDelivery, listSelection} from './delivery.js';
 import {PAUSE_DURING_DRAW, drawChange, drawField, isDrawing} from './draw.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {buyerRuleOfLimit} from './live.js';
@@ -156,6 +156,7 @@ function restock(whole) {
   const target = withSKUChoice(whole, 'SKUs to restock', {only: isTracked, isChecked: false});
   const key = newKey();
   let bulkTarget = target; // After an import, only the remaining SKUs get a bulk change.
+  let listed; // The SKUs of a delivery, and the selection that they come from.
   let confirmedLoss; // A retry is not checked again, because the first attempt may have removed the units.
   const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one)}), ` ${ALLOW_SHORTFALL}`,
     el('small.note', {}, 'The sale then stops, and the excess is recorded as a shortfall. Incoming stock covers the shortfall first.'));
@@ -195,7 +196,7 @@ function restock(whole) {
       if (bulkTarget !== target && selection !== sentSelection) throw new Error('This restock may be partly applied. Select the same SKUs again to finish it.');
       if (!time.hasTypedTime() && sentSelection !== selection) await checkCounts();
       if (selection !== JSON.stringify(target.select)) throw new Error('The selection has changed. Click “Update stock” again.');
-      const movement = time.answer();
+      const movement = time.answer({isDelivery: n > 0});
       if (typeof movement === 'string') throw new Error(movement);
       const act = {delta: n, reference, ...movement};
       if (shortfall && !allowShortfall.hidden) act.allow_negative = true;
@@ -204,14 +205,16 @@ function restock(whole) {
         await confirmShortfall({...target.select, ...act});
         confirmedLoss = loss;
       }
-      const counts = await describeCountsSince(movement, target.select);
+      const counts = await describeCountsSince(time.answer(), target.select);
       let action = n < 0 ? `Removed ${units(-n)} from` : `Added ${units(n)} to`;
       if (counts) action = `Recorded a ${n < 0 ? 'loss' : 'restock'} of ${units(Math.abs(n))} for`;
       const describe = (skus, changed) => `${action} ${changed > 1 ? 'each of ' : ''}${skus}. ${counts}`.trim();
       // Once a bulk change has been sent, only its key makes a retry safe.
-      const isDelivery = n > 0 && reference.trim() && target.select.skus && sentSelection === undefined;
+      const isDelivery = n > 0 && reference.trim() && sentSelection === undefined;
       if (isDelivery) {
-        const {result, remaining} = await importDelivery({skus: target.select.skus, quantity: n, reference: reference.trim(), ...movement});
+        // A retry keeps the list, because the first attempt may have changed the results of a filter.
+        if (listed?.selection !== selection) listed = {selection, skus: await listSelection(target.select)};
+        const {result, remaining} = await importDelivery({skus: listed.skus, quantity: n, reference: reference.trim(), ...movement});
         const earlierMessage = result && reportChange(target, act, describe).onDone(result);
         if (remaining.length === 0) return;
         bulkTarget = {...target, select: {skus: remaining}, earlierMessage};

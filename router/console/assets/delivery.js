@@ -1,11 +1,11 @@
 // @ts-check
 // A restock from the dialog that has a reference. Only an import remembers its reference, so such a restock is sent as an
 // import. The dialog and a file then recognize each other's delivery notes.
-import {awaitChoice} from './opening.js';
-import {ask, el, joinWithAnd, lines, request, units} from './ui.js';
+import {awaitChoice, confirmCheck} from './opening.js';
+import {ask, el, joinWithAnd, json, lines, request, units} from './ui.js';
 
-/** @typedef {{skus: string[], quantity: number, reference: string, happened_at?: string}} Delivery */
-/** @typedef {{sku: string, outcome: string, problem?: {code: string, detail: string}, warning?: {code: string}}} Row */
+/** @typedef {{skus: string[], quantity: number, reference: string, happened_at?: string, allow?: string}} Delivery */
+/** @typedef {{sku: string, outcome: string, problem?: {code: string, detail: string, objections?: {code: string, detail: string}[]}, warning?: {code: string}}} Row */
 /**
  * @typedef {object} ImportSummary
  * @property {string} [id]
@@ -17,6 +17,7 @@ import {ask, el, joinWithAnd, lines, request, units} from './ui.js';
  */
 
 const MAX_NAMED_SKUS = 10;
+const PAGE_SIZE = '1000';
 
 const isKnown = (/** @type {Row} */ row) => row.outcome === 'same' || row.problem?.code === 'idempotency-key-reused';
 const isImportable = (/** @type {Row} */ row) => row.outcome === 'changed';
@@ -24,13 +25,36 @@ const hasNoStock = (/** @type {Row} */ row) => ['sku-untracked', 'sku-has-compon
 const namesOf = (/** @type {Row[]} */ rows) => rows.map(({sku}) => sku);
 
 /**
+ * listSelection returns the names of the SKUs that a bulk request would select.
+ * @param {{skus?: string[], all?: boolean, without?: string[], expect?: number}} selection Its other fields are a search.
+ * @returns {Promise<string[]>}
+ */
+export async function listSelection({skus, all: _all, without = [], expect, ...search}) {
+  if (skus) return skus;
+  const excluded = new Set(without);
+  const names = [];
+  let cursor = '';
+  do {
+    const query = new URLSearchParams({...search, limit: PAGE_SIZE, ...cursor && {cursor}});
+    /** @type {{data: {sku: string}[], next_cursor: string | null}} */
+    const page = await json('GET', `v1/skus?${query}`);
+    names.push(...page.data.map(({sku}) => sku).filter((sku) => !excluded.has(sku)));
+    cursor = page.next_cursor ?? '';
+  } while (cursor);
+  if (expect !== undefined && names.length !== expect) {
+    throw new Error(`Nothing was changed, because the selection now has ${units(names.length, 'SKU')} instead of ${expect}. Select the SKUs again.`);
+  }
+  return names;
+}
+
+/**
  * send posts a delivery as an import. accept chooses between a summary and a result for each row.
  * @param {Delivery} delivery
  * @param {Record<string, string>} parameters
  * @param {string} accept
  */
-function send({skus, quantity, reference, happened_at: happenedAt}, parameters, accept = 'application/json') {
-  const query = new URLSearchParams({delivery: reference, ...happenedAt && {happened_at: happenedAt}, ...parameters});
+function send({skus, quantity, reference, happened_at: happenedAt, allow}, parameters, accept = 'application/json') {
+  const query = new URLSearchParams({delivery: reference, ...happenedAt && {happened_at: happenedAt}, ...allow && {allow}, ...parameters});
   const body = new Blob(skus.map((sku) => `${JSON.stringify({sku, on_hand: quantity})}\n`));
   const options = {body, headers: {'Content-Type': 'application/x-ndjson', Accept: accept}};
   return request('POST', `v1/skus/import?${query}`, options);
@@ -45,6 +69,14 @@ async function previewRows(/** @type {Delivery} */ delivery) {
   }
   if (rows.length !== delivery.skus.length) throw new Error('Nothing was changed, because the reference could not be checked. Try again.');
   return rows;
+}
+
+// askAboutCounts returns the parameter "allow" for the SKUs whose stock may already include the delivery, or '' if there are none.
+function askAboutCounts(/** @type {Row[]} */ rows) {
+  const objected = rows.filter((row) => row.problem?.code === 'may-be-counted');
+  const [first] = objected[0]?.problem?.objections ?? [];
+  const others = objected.length > 1 ? ` The same applies to ${units(objected.length - 1, 'other SKU')}.` : '';
+  return confirmCheck({objections: first ? [{code: first.code, detail: first.detail + others}] : []});
 }
 
 /**
@@ -95,17 +127,18 @@ async function runImport(delivery, withoutStock) {
  * importDelivery records a delivery, and returns its result, if any. It also returns the remaining SKUs, which need a bulk
  * change. Those are the SKUs whose reference the user wants to repeat, and those that an import would treat differently,
  * such as a SKU that has just been deleted.
- * @param {Delivery} delivery
+ * @param {Delivery} entered
  */
-export async function importDelivery(delivery) {
-  const rows = await previewRows(delivery);
+export async function importDelivery(entered) {
+  let rows = await previewRows(entered);
+  const delivery = {...entered, allow: await askAboutCounts(rows)};
+  if (delivery.allow) rows = await previewRows(delivery);
   const known = namesOf(rows.filter(isKnown));
   const importable = namesOf(rows.filter(isImportable));
   const repeats = known.length > 0 && await askAboutRepeat(delivery.reference, known, importable.length);
   const others = rows.filter((row) => !isImportable(row) && (repeats || !isKnown(row)));
   if (importable.length === 0) return {remaining: namesOf(others)};
   const result = await runImport({...delivery, skus: importable}, others.filter(hasNoStock));
-  const countWarnings = (/** @type {string} */ code) => rows.filter((row) => isImportable(row) && row.warning?.code === code).length;
-  const counts = {included_in_count: countWarnings('included-in-count'), untimed_counts: countWarnings('untimed-count')};
-  return {result: {...result, ...counts}, remaining: namesOf(others.filter((row) => !hasNoStock(row)))};
+  const included = rows.filter((row) => isImportable(row) && row.warning?.code === 'included-in-count').length;
+  return {result: {...result, included_in_count: included}, remaining: namesOf(others.filter((row) => !hasNoStock(row)))};
 }

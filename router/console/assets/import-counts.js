@@ -5,7 +5,7 @@ import {shipmentQuestion, shipmentTable} from './shipments.js';
 import {count, el, soon, units} from './ui.js';
 
 /** @typedef {import('./shipments.js').ShipmentReport} ShipmentReport */
-/** @typedef {{sku: string, counted: number, movements: number, counted_at?: string}} CountDifference */
+/** @typedef {{sku: string, counted: number, movements: number, counted_at: string}} CountDifference */
 
 const MARKING_IS_FINAL = 'An undo of the import does not revert the shipments. If a marked order is still in the warehouse, its units go on sale again.';
 const EVERYTHING_MEANS = 'All orders paid before the time of the count.';
@@ -18,13 +18,12 @@ export const FIRST_COUNT = {
   options: {everythingMeans: EVERYTHING_MEANS},
 };
 
-// A store that reports each shipment must not mark its waiting orders, so this question starts with "Nothing".
 export const RECOUNT = {
   name: 'recount',
-  introduction: 'Some of these SKUs have had shipments before, and have paid orders that are not marked as shipped. If your store reports every shipment, keep “Nothing”.',
+  introduction: 'Some of these SKUs have had shipments before, and have paid orders that are not marked as shipped. If your store reports every shipment, select “Nothing”.',
   legend: 'Which of those orders had left the warehouse when you counted?',
   caption: 'Stock of the SKUs with earlier shipments, after the import',
-  options: {everythingMeans: EVERYTHING_MEANS, name: 'recount_left', startsWithNothing: true},
+  options: {everythingMeans: EVERYTHING_MEANS, name: 'recount_left'},
 };
 
 /**
@@ -63,10 +62,11 @@ export function countShipments({name, introduction, legend, caption, options}, o
         question = shipmentQuestion(legend, onChange, options);
         element.replaceChildren(el('p', {}, introduction), question.element, result);
       }
-      const caution = report?.total.shipped ? [el('p', {}, el('b', {}, MARKING_IS_FINAL))] : [];
-      result.replaceChildren(...(report ? [shipmentTable(report, caption), ...caution] : []));
-      element.classList.toggle('warning', !report);
       const answer = question.answer();
+      const shown = typeof answer === 'string' ? undefined : report; // A preview without an answer assumes “Nothing”.
+      const caution = shown?.total.shipped ? [el('p', {}, el('b', {}, MARKING_IS_FINAL))] : [];
+      result.replaceChildren(...(shown ? [shipmentTable(shown, caption), ...caution] : []));
+      element.classList.toggle('warning', !shown);
       return typeof answer === 'string' ? answer : '';
     },
 
@@ -88,7 +88,7 @@ export function shipmentResults(/** @type {{shipments?: ShipmentReport, recount_
 
 function describeDifference(/** @type {CountDifference} */ {sku, counted, movements, counted_at: countedAt}) {
   const signed = `${movements > 0 ? '+' : '−'}${count(Math.abs(movements))}`;
-  return `${sku}: ${count(counted)} counted, ${signed} from restocks, shipments and other movements since ${countedAt ? soon(countedAt) : 'the export'}`;
+  return `${sku}: ${count(counted)} counted, ${signed} from restocks, shipments and other movements since ${soon(countedAt)}`;
 }
 
 // countDifferenceNotice explains the counts that leave another quantity than the file has. It returns null if there are none.

@@ -1,9 +1,11 @@
 // A file with many SKUs: the first look at what it would do, and then doing it.
-import {attempt, count, el, field, isTracked, request, say, soon, text, units, when} from './ui.js';
+import {Refusal, attempt, count, el, field, isTracked, request, say, text, units, when} from './ui.js';
 import {undoImport} from './actions.js';
 import {fixedBadge, shortfallStatus} from './badges.js';
 import {FIRST_COUNT, RECOUNT, countDifferenceNotice, countShipments, shipmentResults} from './import-counts.js';
+import {countCoverage, isEmptyCount} from './import-coverage.js';
 import {movementTimeQuestion} from './movement-time.js';
+import {objectionList} from './objections.js';
 import {confirmImport} from './opening.js';
 import {rulesInWords} from './policy.js';
 import {POLICY_LABELS} from './policy-fields.js';
@@ -18,6 +20,11 @@ const ARRIVAL_TIME = {label: 'Happened at', hint: 'When the units arrived. Leave
 const isFirstCount = (reason) => reason.code === 'shipping-unknown';
 const lacksCountTime = (reason) => reason.hint?.options.some(({name}) => name === 'counted_at');
 const isExistingSKU = (reason) => reason.code === 'sku-exists';
+const isObjection = (reason) => reason.hint?.options.some(({name}) => name === 'allow');
+const linesOf = (reason) => (reason.lines ? `${reason.count === 1 ? 'Line' : 'Lines'} ${reason.lines}` : units(reason.count, 'omitted SKU'));
+
+// isApplied reports whether a preview finds that an earlier attempt has done everything that the file can do.
+const isApplied = (s) => Boolean(s) && s.created + s.changed === 0 && (s.same > 0 || s.reasons.some((reason) => reason.matches_file));
 
 const MEANING_ADVICE = 'Under “Import quantities as”, select an inventory count or a restock';
 
@@ -32,7 +39,7 @@ export function importer(/** @type {() => void} */ done) {
   const box = (name, words) => el('label', {}, el('input', {name, type: 'checkbox'}), ` ${words}`);
   const numbers = el('select', {name: 'numbers'}, ...[['', 'Initial stock for new SKUs'], ['count', 'Inventory count (sets on hand)'], ['delivery', 'Restock (adds to on hand)']].map(([value, t]) => el('option', {value}, t)));
   const [reference, counted, booked, policy] = [
-    field('Restock reference', {name: 'delivery', maxLength: 255}, 'Importing the same reference again does not add the stock twice.'), field('Counted at', {name: 'counted_at', type: 'datetime-local', step: 'any'}, 'Not needed if the file was exported from Stockade just before the count.'),
+    field('Restock reference', {name: 'delivery', maxLength: 255}, 'Importing the same reference again does not add the stock twice.'), field('Counted at', {name: 'counted_at', type: 'datetime-local', step: 'any'}, 'When the units were counted. Not needed if the file has a column “Counted at”.'),
     box('booked', 'No stock was received or shipped since the count'), box('policy', 'Update policies and names of existing SKUs'),
   ];
   const fate = el('b');
@@ -43,12 +50,21 @@ export function importer(/** @type {() => void} */ done) {
   const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy));
   const [firstCount, recount] = [FIRST_COUNT, RECOUNT].map((kind) => countShipments(kind, () => look()));
   const arrival = movementTimeQuestion(ARRIVAL_TIME, () => look());
-  const form = el('form', {onchange: () => look(), onsubmit: (event) => event.preventDefault()}, meaning, arrival.element, firstCount.element, recount.element, opening, el('p.fate', {}, fate), el('p.actions', {}, go, back, close));
+  const coverage = countCoverage();
+  const objections = objectionList();
+  const form = el('form', {onchange: (event) => change(event), onsubmit: (event) => event.preventDefault()}, meaning, arrival.element, coverage.element, firstCount.element, recount.element, objections.element, opening, el('p.fate', {}, fate), el('p.actions', {}, go, back, close));
   const element = el('section.result.card', {hidden: true}, head, read.questions.element, found, read.element, form);
   let [file, plan, applied, previewing, latest] = [null, null, null, null, 0];
+  let wasInterrupted = false; // An attempt to import the file has an unknown outcome.
   const shipmentAnswer = (section) => (numbers.value === 'count' ? section.parameter() : undefined);
   const sectionWithEverything = () => [firstCount, recount].find((section) => shipmentAnswer(section) === 'all');
-  const arrivalAnswer = () => (numbers.value === 'delivery' ? arrival.answer() : {});
+  const arrivalAnswer = () => (numbers.value === 'delivery' ? arrival.answer({isDelivery: true}) : {});
+
+  // change previews again. An override covers the objections that the user has seen, so it ends if the import's meaning changes.
+  const change = (event) => {
+    if (meaning.contains(event.target)) objections.show([]);
+    return look();
+  };
 
   // placeCountTime shows “Counted at” below the answer “Everything”, which covers the orders up to that time.
   const placeCountTime = () => {
@@ -69,6 +85,7 @@ export function importer(/** @type {() => void} */ done) {
   // askAboutQuantities returns the question about the meaning of the quantities, or about the time of their count.
   const askAboutQuantities = (s) => {
     if (s && lacksMeaning(s)) return `These SKUs already exist. ${MEANING_ADVICE}, or select “${policy.textContent.trim()}”.`;
+    if (coverage.zeroesMissing() && !form.elements.counted_at.value) return 'Enter the time of the count, to set the omitted SKUs to 0.';
     if (!s?.reasons.some(lacksCountTime)) return '';
     return booked.hidden || form.elements.booked.checked ? 'Enter the time of the count.' : `Enter the time of the count, or select “${booked.textContent.trim()}”.`;
   };
@@ -77,7 +94,15 @@ export function importer(/** @type {() => void} */ done) {
   const askAboutArrival = (s) => {
     if (s && !arrivalAnswer().happened_at) arrival.showCounts(s);
     const answer = arrivalAnswer();
-    return typeof answer === 'string' ? answer : '';
+    if (typeof answer === 'string') return answer;
+    // A count from earlier today that is entered later would hide a delivery that has only the date.
+    return s?.dated_today ? `The file has today’s date without a time. Enter the time under “${ARRIVAL_TIME.label}”.` : '';
+  };
+
+  // showObjections lists the objections to rows. The question about a recent count comes first, because its answer may end one.
+  const showObjections = (s, asksAboutArrival) => {
+    const reasons = (s?.reasons ?? []).filter((reason) => isObjection(reason) && !(asksAboutArrival && reason.code === 'may-be-counted'));
+    objections.showRemaining(reasons.map((reason) => ({code: reason.code, detail: `${linesOf(reason)}: ${reason.detail}`})));
   };
 
   const send = async (more) => {
@@ -88,6 +113,7 @@ export function importer(/** @type {() => void} */ done) {
     const query = Object.entries({
       ...read.parameters(), ...more, existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: !booked.hidden && f.booked && 'now', counted_at: counts && wholeSecond(f.counted_at),
       shipped: shipmentAnswer(firstCount), recount_shipped: shipmentAnswer(recount), happened_at: arrivalAnswer().happened_at,
+      empty: f.empty, missing: f.counted_at && f.missing, allow: objections.allow(),
       delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
     }).filter(([, value]) => value);
     const headers = {'Content-Type': 'application/octet-stream', Accept: 'application/json, application/x-ndjson'}; // with NDJSON, Import-Id comes before the changes
@@ -102,6 +128,7 @@ export function importer(/** @type {() => void} */ done) {
     counted.hidden = numbers.value !== 'count';
     booked.hidden = counted.hidden || Boolean(sectionWithEverything());
     arrival.show(!reference.hidden);
+    coverage.show(!counted.hidden);
     placeCountTime();
     text(head, `Reading ${file.name}…`);
     let error;
@@ -116,14 +143,17 @@ export function importer(/** @type {() => void} */ done) {
     found.replaceChildren(...(s ? goods(s, read.setMappings) : [el('p.notice.critical', {}, error.message)]));
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
     const doubts = read.questions.hasUnanswered();
-    const unanswered = [askAboutShipments(s), askAboutQuantities(s), askAboutArrival(s)].find(Boolean);
+    const arrivalQuestion = askAboutArrival(s);
+    const unanswered = [askAboutShipments(s), askAboutQuantities(s), coverage.update(s), arrivalQuestion].find(Boolean);
+    showObjections(s, Boolean(arrivalQuestion));
     text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : ''));
     if (!unanswered && !lacks && !doubts && s?.reasons.some(isExistingSKU)) fate.append(` Some SKUs already exist. ${MEANING_ADVICE} to import them too.`);
+    if (!reference.hidden && !lacks && isApplied(s)) fate.append(' This delivery has already been added.');
     fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
     // A count with a time is recorded even if it matches the stock, because it includes the movements before that time.
     const hasColumn = (field) => s?.reading.columns?.some((column) => column.field === field);
-    const confirmsStock = !counted.hidden && (form.elements.counted_at.value || hasColumn('counted_at')) && s?.same > 0;
+    const confirmsStock = !counted.hidden && (form.elements.counted_at.value || form.elements.booked.checked || hasColumn('counted_at')) && s?.same > 0;
     if (confirmsStock && hasColumn('exported_on_hand') && !hasColumn('counted_at')) {
       fate.append(' Rows that you have not edited record no count. To record them too, add a counted_at column with the time.');
     }
@@ -140,10 +170,17 @@ export function importer(/** @type {() => void} */ done) {
     let s;
     try { s = await send({plan: plan.plan}); } catch (error) {
       if (error.importID) { say(INTERRUPTED, true, () => undoImport(error.importID, INTERRUPTED)); return; }
-      if (error.code !== 'precondition-failed') throw error;
+      const isOutdated = error.code === 'precondition-failed';
+      if (error instanceof Refusal && !isOutdated && error.code !== 'outcome-unknown') throw error;
       form.elements.booked.checked = false; // something came in or left, or may have
       await look();
-      throw new Error(`Nothing was imported. ${error.message}`);
+      wasInterrupted ||= !isOutdated;
+      if (wasInterrupted && isApplied(plan)) {
+        say(`${file.name} has been imported, by an attempt whose response was lost. To undo it, use the audit log.`);
+        done();
+        return;
+      }
+      throw new Error(wasInterrupted ? `${INTERRUPTED} The preview shows what is left.` : `Nothing was imported. ${error.message}`);
     }
     const result = outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']);
     const shortfall = shortfallOf(s);
@@ -156,11 +193,13 @@ export function importer(/** @type {() => void} */ done) {
     read.questions.reset();
     applied = s;
     back.hidden = !s.id;
-    found.replaceChildren(...[unaskedCountNotice(s, plan), ...goods(s), ...shipmentResults(s)].filter(Boolean));
+    found.replaceChildren(...goods(s), ...shipmentResults(s));
     text(fate, fateOf(s));
     fate.className = '';
     go.hidden = opening.hidden = meaning.hidden = firstCount.element.hidden = recount.element.hidden = true;
     arrival.show(false);
+    coverage.show(false);
+    objections.show([]);
     text(head, result);
   };
   const undone = ({detail: {id, isComplete}}) => {
@@ -174,6 +213,8 @@ export function importer(/** @type {() => void} */ done) {
     firstCount.reset();
     recount.reset();
     arrival.showCounts({});
+    objections.show([]);
+    wasInterrupted = false;
     form.reset();
     read.reset();
     return look();
@@ -190,13 +231,7 @@ function initialStock({units: stock, rules}) {
 const status = (outcome, shortfall) => (shortfall > 0 ? fixedBadge(shortfallStatus(shortfall)) : outcome);
 
 // ASKED_WARNINGS come with a question, which the page shows instead.
-const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale', 'recent-count', 'shipped-ignored'];
-
-// unaskedCountNotice warns about a count that was recorded between the preview of a restock and its import.
-function unaskedCountNotice({recent_counts: counts}, preview) {
-  if (!counts || counts.counted_at === preview.recent_counts?.counted_at) return null;
-  return el('p.notice.warning', {}, `${counts.sku} was counted at ${soon(counts.counted_at)}. If the units arrived before that count, undo the import, and import the file again.`);
-}
+const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale', 'shipped-ignored'];
 
 const shortfallOf = (s) => s.warnings?.find((warning) => warning.code === 'shortfall');
 
@@ -224,7 +259,7 @@ function goods(s, setMappings) {
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
     s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);
-  const isAsked = (reason) => isFirstCount(reason) || (lacksCountTime(reason) && s.changed + s.same === 0) || (lacksMeaning(s) && isExistingSKU(reason));
+  const isAsked = (reason) => isFirstCount(reason) || isObjection(reason) || isEmptyCount(reason) || (lacksCountTime(reason) && s.changed + s.same === 0) || (lacksMeaning(s) && isExistingSKU(reason));
   const reasons = s.reasons.filter((reason) => !s.dry_run || !isAsked(reason)); // A preview asks about these rows instead.
   const shortfall = shortfallOf(s);
   const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code) && w !== shortfall), s.cannot_undo && {detail: s.cannot_undo}].filter(Boolean);
@@ -234,7 +269,7 @@ function goods(s, setMappings) {
     countDifferenceNotice(s),
     rows.length && el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'SKUs in the file'}, el('table.goods', {},
       el('thead', {}, el('tr', {}, ...['SKU', 'Name', 'Units', 'Policy', 'Status'].map((t) => el('th', {scope: 'col'}, t)))), el('tbody', {}, ...rows.map((r) => el('tr', {}, ...r.map((cell) => el('td', {}, cell))))))),
-    reasons.length && el(reasons.some((r) => r.outcome === 'refused') ? 'ul.wrong.notice.critical' : 'ul.wrong.notice', {}, ...reasons.map((r) => el('li', {}, `${r.count === 1 ? 'Line' : 'Lines'} ${r.lines}${r.outcome === 'skipped' ? ' (skipped)' : ''}: ${withAdvice(r.detail, r)}`))),
+    reasons.length && el(reasons.some((r) => r.outcome === 'refused') ? 'ul.wrong.notice.critical' : 'ul.wrong.notice', {}, ...reasons.map((r) => el('li', {}, `${linesOf(r)}${r.outcome === 'skipped' ? ' (skipped)' : ''}: ${withAdvice(r.detail, r)}`))),
     notes.length && el('p.note', {}, notes.join(' ')),
   ].filter(Boolean);
 }

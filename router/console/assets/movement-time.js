@@ -30,6 +30,8 @@ export function movementTimeQuestion({label, hint, question, afterMeans = 'The s
   /** @type {RecentCounts | undefined} */
   let recent;
   let latestCheck = 0;
+  /** @type {string | undefined} */
+  let timeAfterCount;
   const choice = (/** @type {string} */ value, /** @type {string} */ name, /** @type {string} */ explanation) =>
     el('label.option', {}, el('input', {type: 'radio', name: 'order', value}), ` ${name}`, el('small.note', {}, explanation));
   const before = choice('before', 'Before the count', '');
@@ -58,6 +60,7 @@ export function movementTimeQuestion({label, hint, question, afterMeans = 'The s
     if (counts?.counted_at !== recent?.counted_at) { // The answer was about another count.
       before.control.checked = false;
       after.control.checked = false;
+      timeAfterCount = undefined;
     }
     recent = counts;
     notice.hidden = !counts;
@@ -70,10 +73,18 @@ export function movementTimeQuestion({label, hint, question, afterMeans = 'The s
     highlightIfUnanswered();
   }
 
-  /** @returns {MovementTime | string} the field for the request, or a sentence that says what is missing. */
-  function answer() {
+  /**
+   * @param {{isDelivery?: boolean}} [movement] A delivery after a recent count must state its time.
+   * @returns {MovementTime | string} the field for the request, or a sentence that says what is missing.
+   */
+  function answer({isDelivery = false} = {}) {
     if (time.control.validity.badInput) return `Complete or clear “${label}”.`;
     if (time.control.value) return typedAnswer();
+    if (recent && after.control.checked && isDelivery) {
+      // A preview and its import must have the same time.
+      timeAfterCount ??= new Date(Math.max(serverNow(), Date.parse(recent.counted_at) + 1)).toISOString();
+      return {happened_at: timeAfterCount};
+    }
     if (!recent || after.control.checked) return {};
     if (!before.control.checked) return 'Select “Before the count” or “After the count”.';
     // The other SKUs may have been counted earlier, so the time of the last count would not do for them.

@@ -100,7 +100,7 @@ export function reading(/** @type {() => void} */ changed) {
       if (form || !r?.columns) return false;
       chosen = JSON.parse(localStorage.getItem(form = formOf(r))) ?? {};
       const now = Object.fromEntries((r.parts ?? []).map((p) => [p.parameter, p]));
-      if (now.encoding?.value.startsWith('utf')) delete chosen.encoding; // the file tells
+      if (!now.encoding?.asked) delete chosen.encoding; // the file is UTF-8
       for (const name of ['decimal', 'dates']) if (now[name] && !now[name].asked) delete chosen[name];
       if (!now.sheet?.options.some((o) => o.value === chosen.sheet)) delete chosen.sheet;
       if (chosen.skip) chosen.skip = joined([...listed(chosen.skip), ...listed(now.skip?.value ?? '')]);

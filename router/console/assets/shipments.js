@@ -16,20 +16,19 @@ const BEFORE_ANY_SALE = '2000-01-01T00:00:00Z';
 const HEADINGS = ['SKU', 'Marked as shipped', 'On hand', 'Sold, not shipped', 'Available'];
 
 /**
- * shipmentQuestion returns the question's fieldset, which normally has no preselected answer. "Everything" ends with the
+ * shipmentQuestion returns the question's fieldset, which has no preselected answer. "Everything" ends with the
  * second in which the question was asked, because staff have not packed an order that arrives later.
  * @param {string} legend
  * @param {() => void} onChange is called when the result of answer may have changed.
- * @param {{everythingMeans?: string, name?: string, startsWithNothing?: boolean}} [options] everythingMeans explains
+ * @param {{everythingMeans?: string, name?: string}} [options] everythingMeans explains
  * “Everything” if it ends at another time. A second question in the same form needs its own name.
  */
-export function shipmentQuestion(legend, onChange, {everythingMeans, name = 'left', startsWithNothing = false} = {}) {
+export function shipmentQuestion(legend, onChange, {everythingMeans, name = 'left'} = {}) {
   /** @type {number | undefined} */
   let askedAt;
   const choice = (/** @type {string} */ value, /** @type {string} */ label, /** @type {string} */ explanation) =>
     el('label.option', {}, el('input', {type: 'radio', name, value}), ` ${label}`, el('small.note', {}, explanation));
   const nothing = choice('nothing', 'Nothing', 'All paid orders are still in the warehouse.');
-  nothing.control.checked = startsWithNothing;
   const some = choice('some', 'The orders up to a time', 'If you are unsure, choose an earlier time.');
   const everything = choice('everything', 'Everything', 'Reading the server’s time…');
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;

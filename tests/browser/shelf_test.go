@@ -1,0 +1,276 @@
+package browser
+
+import (
+	"encoding/csv"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// shelfTest makes the mistakes of staff who enter counts, deliveries and edited exports with the default choices. Each
+// step must end with the stock that is on the shelf, or with a question before anything changes.
+type shelfTest struct {
+	*browser
+	now time.Time // The time at which the steps begin, which is 13:00 or 14:00 in the browser's zone.
+}
+
+// pagedSKUs is more SKUs than the list shows at first, so that the page offers "Select all".
+const pagedSKUs = 120
+
+func TestStockEqualsShelf(t *testing.T) {
+	t.Parallel()
+	b := &shelfTest{browser: openBrowser(t, startDevCluster(t, "--nodes", "1"))}
+	file := "sku,on_hand\n"
+	for _, sku := range strings.Fields("copied v-4 x-1 x-2 edited today late typed recount unreported n-4 lost empty-1 empty-2") {
+		file += sku + ",100\n"
+	}
+	for i := range pagedSKUs {
+		file += fmt.Sprintf("all-%03d,100\n", i)
+	}
+	b.callAPI("POST", b.adminURL+"/v1/skus/import", file, nil)
+	b.mustBuy(`{"sku":"unreported","quantity":10}`)
+	b.now = time.Now().UTC().Truncate(24 * time.Hour).Add(4*24*time.Hour + 12*time.Hour)
+	b.callAPI("POST", b.adminURL+"/v1/dev/advance-clock", fmt.Sprintf(`{"to":%q}`, b.now.Format(time.RFC3339)), nil)
+	b.visit("/#/skus", skuListReady)
+	b.runSteps(
+		step{"copied row", b.checkCopiedRow},
+		step{"initial stock as a restock", b.checkInitialStockAsRestock},
+		step{"later change", b.checkChangeAfterExport},
+		step{"dropped edit", b.checkDroppedEdit},
+		step{"date of today", b.checkDeliveryOfToday},
+		step{"count of an export", b.checkCountOfExport},
+		step{"typos", b.checkTyposInCount},
+		step{"empty and omitted", b.checkEmptyAndOmitted},
+		step{"lost response", b.checkLostResponse},
+		step{"unreported shipments", b.checkUnreportedShipments},
+		step{"late delivery", b.checkLateDelivery},
+		step{"letter case", b.checkReferenceInOtherCase},
+		step{"select all", b.checkDeliveryForAll},
+		step{"before the creation", b.checkDeliveryBeforeCreation},
+	)
+}
+
+// editExport exports the SKUs with a prefix, and replaces cells of the last row.
+func (b *shelfTest) editExport(prefix string, cells map[string]string) string {
+	export := eval[string](b.browser, fmt.Sprintf(`fetch('v1/skus?prefix=%s', {headers: {Accept: 'text/csv'}}).then((r) => r.text())`, prefix))
+	rows, err := csv.NewReader(strings.NewReader(export)).ReadAll()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	for heading, value := range cells {
+		rows[len(rows)-1][slices.Index(rows[0], heading)] = value
+	}
+	var edited strings.Builder
+	if err := csv.NewWriter(&edited).WriteAll(rows); err != nil {
+		b.t.Fatal(err)
+	}
+	return edited.String()
+}
+
+// countYesterday records a count of 26 hours ago.
+func (b *shelfTest) countYesterday(sku string, units int) {
+	query := "existing=count&shipped=none&counted_at=" + b.now.Add(-26*time.Hour).Format(time.RFC3339)
+	b.callAPI("POST", b.adminURL+"/v1/skus/import?"+query, fmt.Sprintf("sku,on_hand\n%s,%d\n", sku, units), nil)
+}
+
+func (b *shelfTest) previewDelivery(reference, file string) {
+	b.t.Helper()
+	b.uploadFile(reference+".csv", file)
+	b.setImportOption("numbers", "delivery")
+	b.setImportOption("delivery", reference)
+}
+
+// expectQuestion waits for a text, and checks that the page offers no import.
+func (b *shelfTest) expectQuestion(text string) {
+	b.t.Helper()
+	b.waitForText(text)
+	b.waitFor(previewReady + ` && document.querySelector('.result .main').hidden`)
+}
+
+func (b *shelfTest) importAndExpect(sku, stock string) {
+	b.t.Helper()
+	b.waitFor(previewReady + ` && !document.querySelector('.result .main').hidden`)
+	b.click(".result .main")
+	b.waitFor(`document.querySelector('.result .main').hidden`)
+	b.expectStock(sku, stock)
+}
+
+// restock submits the Restock dialog of a SKU.
+func (b *shelfTest) restock(sku, units string, fields map[string]string) {
+	b.t.Helper()
+	b.waitFor(`!document.querySelector('dialog[open]')`)
+	b.visit("/#/sku/"+sku, fmt.Sprintf(`document.querySelector('.policy dd') && document.body.innerText.includes('Pause %s')`, sku))
+	b.clickButton("Restock")
+	b.fill("dialog[open] [name=quantity]", units)
+	for name, value := range fields {
+		b.fill("dialog[open] [name="+name+"]", value)
+	}
+	b.clickButton("Update stock")
+}
+
+func (b *shelfTest) closeDialogs() {
+	eval[any](b.browser, `[...document.querySelectorAll('dialog[open]')].reverse().forEach((dialog) => dialog.close())`)
+}
+
+func (b *shelfTest) checkCopiedRow() {
+	b.uploadFile("copy.csv", b.editExport("copied", map[string]string{"sku": "copy", "name": "Copy", "on_hand": "12"}))
+	b.setImportOption("numbers", "count")
+	b.expectQuestion("SKU copy does not exist")
+	b.checkViewModes("import-objection")
+	b.click(".result .objection input")
+	b.importAndExpect("copy", "12 0 12")
+}
+
+func (b *shelfTest) checkInitialStockAsRestock() {
+	const file = "sku,qty\nv-4,10\nv-9,25\n"
+	b.uploadFile("initial.csv", file)
+	b.importAndExpect("v-9", "25 0 25")
+	b.previewDelivery("DN-V", file)
+	b.waitForText("has received exactly as many units")
+	b.importAndExpect("v-4", "110 0 110")
+	b.expectStock("v-9", "25 0 25")
+}
+
+func (b *shelfTest) checkChangeAfterExport() {
+	export := b.editExport("x-", map[string]string{"name": "Renamed"})
+	b.waitForSecondAfter("x-1", b.shardTime("x-1"))
+	b.callAPI("PATCH", b.adminURL+"/v1/skus/x-1", `{"safety_stock":30,"max_per_buyer":1}`, nil)
+	b.uploadFile("renamed.csv", export)
+	b.setImportOption("policy", "on")
+	b.waitForText("after its row was exported")
+	b.importAndExpect("x-1", "100 0 70")
+	b.waitForMessage("1 SKU updated, 1 rejected")
+}
+
+func (b *shelfTest) checkDroppedEdit() {
+	b.uploadFile("edited.csv", b.editExport("edited", map[string]string{"on_hand": "90", "safety_stock": "5", "name": "Edited"}))
+	b.setImportOption("numbers", "count")
+	b.setImportOption("booked", "on")
+	b.expectQuestion("whose policy or name was edited")
+	b.setImportOption("policy", "on")
+	b.importAndExpect("edited", "90 0 85")
+}
+
+func (b *shelfTest) checkDeliveryOfToday() {
+	b.previewDelivery("DN-T", "sku,qty,happened_at\ntoday,40,"+b.now.Format(time.DateOnly)+"\n")
+	b.expectQuestion("The file has today’s date without a time.")
+	b.setImportOption("happened_at", b.fieldTime(b.now.Add(-time.Hour)))
+	b.importAndExpect("today", "140 0 140")
+	b.uploadFile("morning.csv", "sku,on_hand\ntoday,98\n")
+	b.setImportOption("numbers", "count")
+	b.setImportOption("counted_at", b.fieldTime(b.now.Add(-4*time.Hour)))
+	b.importAndExpect("today", "138 0 138")
+}
+
+// checkCountOfExport enters a count into a recent export and into an old one. Neither has a time of its own.
+func (b *shelfTest) checkCountOfExport() {
+	recent := b.editExport("recount", map[string]string{"on_hand": "118"})
+	old := b.editExport("recount", map[string]string{"on_hand": "118", "exported_at": b.now.Add(-80 * time.Hour).Format(time.RFC3339)})
+	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-R", "sku,qty\nrecount,20\n", nil)
+	for name, export := range map[string]string{"recent.csv": recent, "old.csv": old} {
+		b.uploadFile(name, export)
+		b.setImportOption("numbers", "count")
+		b.expectQuestion("Enter the time of the count")
+	}
+	b.setImportOption("booked", "on")
+	b.importAndExpect("recount", "118 0 118")
+	b.previewDelivery("DN-R2", "sku,qty\nrecount,30\n")
+	b.expectQuestion("Did the units arrive before the count?")
+	b.click(".result [value=after]")
+	b.importAndExpect("recount", "148 0 148")
+}
+
+func (b *shelfTest) checkTyposInCount() {
+	b.previewCount("typos.csv", "n4,95\nN-4,95\n")
+	b.expectQuestion("SKU n4 does not exist")
+	b.waitForText("The new SKU N-4 differs from the existing SKU n-4")
+}
+
+func (b *shelfTest) checkEmptyAndOmitted() {
+	b.previewCount("erp.csv", "empty-1,\nempty-2,7\n")
+	b.expectQuestion("Select what an empty quantity means.")
+	b.checkViewModes("import-empty-count")
+	b.click(".empty-counts [value=zero]")
+	b.waitForText("2 SKUs to update")
+	b.click(".count-coverage [name=missing]")
+	b.expectQuestion("Enter the time of the count, to set the omitted SKUs to 0.")
+	b.setImportOption("counted_at", b.fieldTime(b.now.Add(-time.Minute)))
+	b.waitForText("100 → 0")
+	b.click(".count-coverage [name=missing]")
+	b.waitForText("2 SKUs to update")
+	b.importAndExpect("empty-1", "0 0 0")
+	b.expectStock("n-4", "100 0 100")
+}
+
+func (b *shelfTest) checkLostResponse() {
+	b.previewDelivery("DN-L", "sku,qty\nlost,20\n")
+	eval[any](b.browser, `{ const send = fetch; window.fetch = async (path, how) => {
+		if (!path.includes('plan=')) return send(path, how);
+		window.fetch = send;
+		await (await send(path, how)).text();
+		throw new TypeError('Failed to fetch');
+	} } 0`)
+	b.importAndExpect("lost", "120 0 120")
+	b.waitForMessage("DN-L.csv has been imported")
+	b.waitForText("This delivery has already been added.")
+}
+
+func (b *shelfTest) checkUnreportedShipments() {
+	b.countYesterday("unreported", 100)
+	b.previewCount("recount.csv", "unreported,85\n")
+	b.expectQuestion("Select what has left the warehouse.")
+	b.visit("/#/skus?search=unreported", skuListReady+` && document.querySelectorAll('.names tbody tr').length === 1`)
+	b.selectShownSKUs()
+	b.chooseFromMenu(".chosen", "Mark as shipped")
+	b.click("dialog [value=everything]")
+	b.waitForText("Did the orders leave before the count?")
+	b.closeDialogs()
+	b.clickButton("Clear selection")
+}
+
+func (b *shelfTest) checkLateDelivery() {
+	b.countYesterday("late", 130)
+	b.previewDelivery("DN-D", "sku,qty,Delivery date\nlate,30,"+b.now.Add(-48*time.Hour).Format(time.DateOnly)+"\n")
+	b.expectQuestion("Did the units arrive before the count?")
+	b.restock("late", "30", nil)
+	b.waitForText("Select “Before the count” or “After the count”.")
+	b.closeDialogs()
+	b.expectStock("late", "130 0 130")
+}
+
+func (b *shelfTest) checkReferenceInOtherCase() {
+	b.restock("typed", "20", map[string]string{"reference": "DN-100"})
+	b.waitForMessage("Added 20 units to typed.")
+	b.restock("typed", "20", map[string]string{"reference": "dn-100"})
+	b.waitForText("typed was already restocked under this reference.")
+	b.closeDialogs()
+	b.expectStock("typed", "120 0 120")
+}
+
+func (b *shelfTest) checkDeliveryForAll() {
+	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-ALL", "sku,qty\nall-000,5\n", nil)
+	b.visit("/#/skus?search=all-", skuListReady+` && document.body.innerText.includes('all-000')`)
+	b.selectAllSKUs(fmt.Sprint(pagedSKUs))
+	b.clickButton("Restock")
+	b.fill("dialog[open] [name=quantity]", "5")
+	b.fill("dialog[open] [name=reference]", "DN-ALL")
+	b.clickButton("Update stock")
+	b.clickButton(fmt.Sprintf("Add only to %d other SKUs", pagedSKUs-1))
+	b.expectStock("all-119", "105 0 105")
+	b.restock("all-119", "5", map[string]string{"reference": "DN-ALL"})
+	b.waitForText("all-119 was already restocked under this reference.")
+	b.closeDialogs()
+	b.expectStock("all-000", "105 0 105")
+}
+
+func (b *shelfTest) checkDeliveryBeforeCreation() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/fresh", `{"on_hand":100}`, nil)
+	for _, reference := range []string{"", "DN-F"} { // The dialog sends a bulk change, and then an import.
+		b.restock("fresh", "30", map[string]string{"happened_at": b.fieldTime(b.now.Add(-5 * time.Hour)), "reference": reference})
+		b.waitForText("after this delivery arrived")
+		b.closeDialogs()
+	}
+	b.expectStock("fresh", "100 0 100")
+}
