@@ -13,7 +13,7 @@ import (
 	"stockade/tests/harness/apitest"
 )
 
-// TestCommandsNameTheLastCount enters movements two days after a count.
+// TestCommandsNameTheLastCount enters movements eight days after a count.
 func TestCommandsNameTheLastCount(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	r := startCLI(t, clitest.WithFreePortFlags("dev")...)
@@ -39,7 +39,7 @@ func TestCommandsNameTheLastCount(t *testing.T) {
 	}
 	advanceClock(countedAt.Add(time.Minute))
 	expect("sku count mug 10 --counted-at "+api.TimeOf(countedAt).String(), "last counted")
-	advanceClock(countedAt.Add(48 * time.Hour))
+	advanceClock(countedAt.Add(8 * 24 * time.Hour))
 
 	id := sell("mug", "first")
 	note := testfile.Write(t, "note.csv", "SKU,Quantity\nmug,1\n")

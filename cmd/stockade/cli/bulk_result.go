@@ -76,7 +76,7 @@ func ShowBulkProblems(w io.Writer, r *api.BulkResult) {
 
 // ShowEffectOfCounts prints how the inventory counts of the SKUs affect a bulk change of their stock.
 func ShowEffectOfCounts(w io.Writer, r *api.BulkResult, happenedAt api.Time) {
-	if r.LastCount != nil && happenedAt == 0 && r.RecentCounts == nil { // A recent count has a warning instead.
+	if r.LastCount != nil && happenedAt == 0 && r.Objections == nil {
 		fmt.Fprintln(w, DescribeLastCount(r.LastCount))
 	}
 	if r.IncludedInCount > 1 || r.IncludedInCount == 1 && r.Warning == "" { // The warning describes only one SKU.

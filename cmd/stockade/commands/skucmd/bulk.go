@@ -47,7 +47,7 @@ record a shortfall for such a SKU instead, pass --allow-negative.
 
 If you report a --delta or a --sold-before late, pass --happened-at. Otherwise, an
 inventory count that was taken in between already includes the units, and they apply
-twice. Without that flag, the command warns about counts of the last 24 hours.
+twice. A positive --delta needs that flag within seven days of a count.
 
 --delete has the same conditions as "stockade sku delete", so pause the SKUs
 first. It deletes the selected bundles before their components. It cannot be
@@ -93,7 +93,7 @@ func newSKUBulkCommand() *cobra.Command {
 	dryRun := f.Bool("dry-run", false, "show the selected SKUs, and any warnings and objections, without changing anything")
 	yes := cli.AddYesFlag(cmd)
 	addListRejectedFlag(cmd)
-	cli.AddAllowFlag(cmd, append([]string{api.ObjectionInterruptedDraw, api.ObjectionSoldUnits}, policyObjections...)...)
+	cli.AddAllowFlag(cmd, append([]string{api.ObjectionInterruptedDraw, api.ObjectionSoldUnits, api.ObjectionMayBeCounted}, policyObjections...)...)
 	cli.MarkFlagsDestructive(cli.MarkDestructive(cmd), "all", "pause", "sold-before", "allow-negative", "delete")
 	cli.AddIdempotencyKeyFlag(cmd, &key)
 	cli.MarkSelectors(cmd, []string{"prefix", "search", "filter"}, "delete", "sold-before")
@@ -164,13 +164,6 @@ func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string, hasPre
 	if !hasPreview {
 		err = cli.ChangeWarning(outcome.Warning).Report(cmd, err)
 	}
-	if outcome.mayHaveChanged && !hasPreview {
-		advice := adviceAfterMovement
-		if body.SoldBefore != 0 {
-			advice = adviceAfterShipment
-		}
-		err = recentCountsWarning(outcome.recentCounts, advice).Report(cmd, err)
-	}
 	return warnIfPauseFailed(body, err)
 }
 
@@ -202,16 +195,14 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 		cli.ShowBulkProblems(w, r)
 		cli.WarningOfBulkResult(r).Show(w)
 	}
-	countsWarning := recentCountsWarning(selected.RecentCounts, adviceBeforeMovement)
 	if dryRun {
 		if err := cli.PrintDocument(cmd, selected, show); err != nil {
 			return err
 		}
-		return countsWarning.ReportOnSuccess(cmd, cli.ObjectionsError(cmd, selected.Objections))
+		return cli.ObjectionsError(cmd, selected.Objections)
 	}
 	table := tabwriter.NewWriter(cmd.ErrOrStderr(), 0, 0, 2, ' ', 0)
 	show(table, selected)
-	countsWarning.Show(table)
 	if err := table.Flush(); err != nil {
 		return err
 	}

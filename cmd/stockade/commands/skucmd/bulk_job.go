@@ -14,18 +14,11 @@ import (
 	"stockade/router/api"
 )
 
-// bulkOutcome is what the warnings after a bulk change or an undo depend on.
-type bulkOutcome struct {
-	cli.ChangeOutcome
-	recentCounts   *api.RecentCounts
-	mayHaveChanged bool
-}
-
 // runBulkJob sends a bulk change or an undo, prints the progress that the node streams back, and prints the result
 // with show. It returns an error if any SKU was rejected.
 func runBulkJob(
 	cmd *cobra.Command, path string, body any, key string, show func(io.Writer, *api.BulkResult),
-) (outcome bulkOutcome, err error) {
+) (outcome cli.ChangeOutcome, err error) {
 	client, err := cli.NewAdminClient(cmd)
 	if err != nil {
 		return outcome, err
@@ -49,16 +42,13 @@ func runBulkJob(
 	var r api.BulkResult
 	for lines := json.NewDecoder(response); !r.Done; {
 		if err := lines.Decode(&r); err != nil {
-			outcome.mayHaveChanged = true
 			return outcome, fmt.Errorf("the response ended early (%w); the node completes the change if it is still running; otherwise, %s", err, retry)
 		}
-		outcome.recentCounts = r.RecentCounts
 		if done := r.Changed + r.Same + r.Refused; done > 0 && done < r.Total {
 			fmt.Fprintf(cmd.ErrOrStderr(), "Processed %d of %d SKUs\n", done, r.Total)
 		}
 	}
 	outcome.Warning = string(cli.WarningOfBulkResult(&r))
-	outcome.mayHaveChanged = r.Changed > 0 || r.Retryable > 0
 	if outcome.ReplayWarning(cmd) != "" && !cli.WantsJSON(cmd) {
 		fmt.Fprintln(cmd.OutOrStdout(), "Nothing was changed now. The earlier request with this key had this result:")
 	}

@@ -4,32 +4,11 @@ import (
 	"fmt"
 	"io"
 
-	"stockade/cmd/stockade/cli"
 	"stockade/internal/wording"
 	"stockade/router/api"
 )
 
 // This file explains how inventory counts and stock movements affect each other.
-
-// These sentences end a recentCountsWarning.
-const (
-	adviceBeforeMovement = "In that case, pass the time of the movement with --happened-at."
-	adviceAfterMovement  = "In that case, undo this change, and repeat it with --happened-at."
-	adviceAfterShipment  = "In that case, count again. Next time, pass --happened-at."
-)
-
-// recentCountsWarning returns the warning for a stock movement without a time. It is empty if counts is nil.
-func recentCountsWarning(counts *api.RecentCounts, advice string) cli.ChangeWarning {
-	if counts == nil {
-		return ""
-	}
-	subject := fmt.Sprintf("SKU %q was counted at %s", counts.SKU, formatCountTime(counts.CountedAt))
-	if counts.SKUs > 1 {
-		subject = fmt.Sprintf("%s were counted in the last 24 hours, most recently %q at %s",
-			wording.Count(counts.SKUs, "SKU"), counts.SKU, formatCountTime(counts.CountedAt))
-	}
-	return cli.ChangeWarning(subject + ". If the movement came before that count, the stock changes twice. " + advice)
-}
 
 // formatCountTime formats the time of a count in the user's time zone.
 func formatCountTime(at api.Time) string { return at.Time().Local().Format("15:04 MST on 2 Jan") }
