@@ -10,6 +10,10 @@ const OVERRIDE_LABELS = new Map([
   ['old-waitlist', 'Serve the old waitlist first'],
   ['sold-units', 'Delete the sold units too'],
   ['similar-limit-group', 'Create a separate limit group'],
+  ['may-be-counted', 'Add these units anyway'],
+  ['count-creates-sku', 'Create the unknown SKUs'],
+  ['similar-sku', 'Create separate SKUs'],
+  ['changed-since-export', 'Overwrite the later changes'],
 ]);
 
 const labelOf = (/** @type {Objection} */ {code}) => OVERRIDE_LABELS.get(code) ?? 'Continue anyway';
