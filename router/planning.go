@@ -24,7 +24,7 @@ func (r *core) StateOf(stock *Stock) *plan.State {
 		CreatedAt:     api.Time(anchor.Created),
 		UpdatedAt:     api.Time(anchor.Updated),
 		Counts:        anchor.Counts,
-		ReceivedUnits: int64(anchor.InitialAndRestocked),
+		ReceivedUnits: receivedUnits(anchor),
 		Paused:        anchor.Policy.Paused,
 		PausedSince:   r.pausedSince(anchor),
 		StoppedSince:  r.SalesStoppedSince(),
@@ -33,6 +33,14 @@ func (r *core) StateOf(stock *Stock) *plan.State {
 		state.Stock = stock.PlannedStock()
 	}
 	return state
+}
+
+// receivedUnits returns plan.State.ReceivedUnits.
+func receivedUnits(anchor *allocator.BucketReport) int64 {
+	if anchor.InitialAndRestocked+anchor.NetAdjustment-anchor.Policy.BackorderLimit <= 0 {
+		return 0
+	}
+	return int64(anchor.InitialAndRestocked)
 }
 
 // AnchorState is StateOf for a SKU of which only the anchor shard was read.

@@ -118,3 +118,13 @@ func TestParameterCompletesTheDateOfADelivery(t *testing.T) {
 	}
 	h.wantMugsOnHand("after the import", 15)
 }
+
+func TestUndoneDeliveryCanBeEnteredAgain(t *testing.T) {
+	const file = "sku,qty\ncap,5\n"
+	h := newHarness(t)
+	h.do("PUT", "/v1/skus/cap", `{"on_hand":0,"backorder_limit":3}`).wantStatus(http.StatusCreated)
+	h.previewAndUndo(h.importForUndo(asDelivery, file), 1, 0, 0)
+	if s := h.importFile(asDelivery, file); s.Changed != 1 {
+		t.Errorf("the second import returned %+v, want a changed SKU", s)
+	}
+}

@@ -9,8 +9,12 @@ import (
 // An inventory count includes every movement up to its own time. A delivery that is entered after such a count is added a
 // second time, unless its own time shows that the count includes it. The initial stock of a SKU is a count too.
 
-// recentCreationAge is how long after its creation a delivery of a SKU's whole stock is taken for a repetition.
-const recentCreationAge = 24 * time.Hour
+const (
+	// recentCreationAge is how long after its creation a delivery of a SKU's whole stock is taken for a repetition.
+	recentCreationAge = 24 * time.Hour
+	// creationTolerance covers the difference between the clocks of the shards, for a delivery that follows the creation at once.
+	creationTolerance = 5 * time.Second
+)
 
 // objectToCountedDelivery objects to a delivery whose units the stock may already include. The plan must have its count notes.
 func (p *Plan) objectToCountedDelivery(m *Movement) {
@@ -33,7 +37,7 @@ func (p *Plan) objectToCountedDelivery(m *Movement) {
 	case IsOnDay(sku.CreatedAt, m.Day):
 		object("SKU %s was created at %s, and the delivery has only that date. "+
 			"Give its time of day, so that Stockade knows whether the initial stock includes it.", sku.CreatedAt)
-	case m.HappenedAt != 0 && m.HappenedAt < sku.CreatedAt:
+	case m.HappenedAt != 0 && !isWithin(creationTolerance, m.HappenedAt, sku.CreatedAt):
 		object("SKU %s was created at %s, after this delivery arrived. "+
 			"If its initial stock includes the delivery, do not enter it.", sku.CreatedAt)
 	case m.Delta == sku.ReceivedUnits && isWithin(recentCreationAge, sku.CreatedAt, p.now):

@@ -16,7 +16,8 @@ type State struct {
 	CreatedAt   api.Time
 	UpdatedAt   api.Time
 	Counts      allocator.CountState
-	// ReceivedUnits is the total of the initial stock and all restocks.
+	// ReceivedUnits is the total of the initial stock and all restocks. It is 0 if adjustments have removed as many units,
+	// as the undo of a restock does.
 	ReceivedUnits int64
 
 	Paused       bool
