@@ -82,9 +82,14 @@ func TestWarehouseCommands(t *testing.T) {
 	unedited := testfile.Write(t, "fan.csv", export)
 	typo := testfile.Write(t, "typo.csv", strings.Replace(export, "fan,100,100,", "fan,100,1000,", 1))
 	expect(exitOK, "sku import --delivery D-1 "+unedited, "No units were added")
-	expect(exitOK, "sku import --existing policy "+typo, "related flags: --existing policy,count")
-	expect(exitOK, "sku import --existing count "+typo, "100 → 1000 on hand")
+	expect(exitError, "sku import --existing policy "+typo, "related flags: --existing policy,count")
+	expect(exitError, "sku import --existing count "+typo, "related flags: --counted-at TIME, --booked now")
+	expect(exitOK, "sku import --existing count --counted-at now "+typo, "100 → 1000 on hand")
 	expect(exitOK, "sku import --existing count "+unedited, `1 unchanged (see the warnings below) Warning: 1 SKU ("fan"): No count`)
+
+	expect(exitUsage, "sku count fan 990", "--counted-at is required")
+	expect(exitError, "sku restock fan 5", "may-be-counted")
+	expect(exitOK, "sku restock fan 5 --happened-at now", "on hand 1005")
 
 	expect(exitOK, "sku put mug --on-hand 10", "10 units on hand")
 	mugs := api.ReserveRequest{SKU: "mug", Quantity: 4}

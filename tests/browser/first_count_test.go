@@ -106,6 +106,7 @@ func (b *browser) checkCountWithShortfall() {
 	b.previewCount("short.csv", "demo,900\njug,1\n")
 	b.waitFor(`document.querySelector('.result .notice.critical')?.textContent.includes('1 SKU ("jug") with a shortfall of 2 units')`)
 	b.checkViewModes("import-shortfall")
+	b.click(".recount [value=nothing]")
 	b.clickButton("Import 2 SKUs")
 	b.waitForMessage("with a shortfall of 2 units")
 	b.visit("/#/skus?filter=shortfall", skuListReady)

@@ -76,7 +76,7 @@ func (b *browser) checkLateMovements() {
 	b.waitForMessage("1 SKU updated")
 	b.screenshotPage("light-import-included")
 	b.expectStock("cup", "50 1 49")
-	b.visit("/#/diary?search=cup", `document.body.innerText.match(/Happened at/g)?.length === 3`)
+	b.visit("/#/diary?search=cup", `document.body.innerText.match(/Happened at/g)?.length === 4`)
 	b.screenshotPage("light-dated-changes")
 }
 

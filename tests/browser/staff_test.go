@@ -31,7 +31,7 @@ func (b *browser) selectOnly(sku string) {
 }
 
 func (b *browser) checkRepeatedDeliveryNote() {
-	b.callAPI("PUT", b.adminURL+"/v1/skus/shirt", `{"on_hand":3}`, nil)
+	b.callAPI("PUT", b.adminURL+"/v1/skus/shirt", `{"on_hand":13}`, nil)
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-76", "sku,quantity\nshirt,2\n", nil)
 	b.visitSKU("shirt")
 	restock := func(reference string) {
@@ -46,34 +46,34 @@ func (b *browser) checkRepeatedDeliveryNote() {
 	restock(" DN-77 ")
 	b.waitForText("shirt was already restocked under this reference")
 	b.checkViewModes("repeated-delivery")
-	b.expectStock("shirt", "10 0 10")
+	b.expectStock("shirt", "20 0 20")
 	b.clickButton("Add anyway")
 	b.waitFor(noDialog)
-	b.expectStock("shirt", "15 0 15")
+	b.expectStock("shirt", "25 0 25")
 	restock("DN-76") // The file had another quantity.
 	b.waitForText("Add “DN-76” again?")
 	b.clickButton("Cancel")
 	b.clickButton("Cancel")
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-77", "sku,quantity\nshirt,5\n", nil)
-	b.expectStock("shirt", "15 0 15")
+	b.expectStock("shirt", "25 0 25")
 
-	b.callAPI("PUT", b.adminURL+"/v1/skus/shirt-xl", `{"on_hand":0}`, nil)
+	b.callAPI("PUT", b.adminURL+"/v1/skus/shirt-xl", `{"on_hand":1}`, nil)
 	b.visit("/#/skus?search=shirt", skuListReady+` && document.querySelectorAll('.names tbody tr').length === 2`)
 	b.selectShownSKUs()
 	restock("DN-77")
 	b.clickButton("Add only to 1 other SKU")
 	b.waitForMessage("Added 5 units to shirt-xl.")
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-77", "sku,quantity\nshirt-xl,5\n", nil)
-	b.expectStock("shirt", "15 0 15")
-	b.expectStock("shirt-xl", "5 0 5")
+	b.expectStock("shirt", "25 0 25")
+	b.expectStock("shirt-xl", "6 0 6")
 
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-78", "sku,quantity\nshirt-xl,5\n", nil)
 	b.selectShownSKUs()
 	restock("DN-78")
 	b.clickButton("Add anyway")
 	b.waitForMessage("Added 5 units to shirt. Added 5 units to shirt-xl.")
-	b.expectStock("shirt", "20 0 20")
-	b.expectStock("shirt-xl", "15 0 15")
+	b.expectStock("shirt", "30 0 30")
+	b.expectStock("shirt-xl", "16 0 16")
 }
 
 func (b *browser) checkBundleAndPreorder() {
@@ -128,7 +128,7 @@ func (b *browser) checkDeleteOfSoldUnits() {
 // checkOldCount enters a delivery three days after a count, which the console names without a question.
 func (b *browser) checkOldCount() {
 	b.sellAndCount("jug", 30)
-	later := time.Now().Add(72 * time.Hour).UTC().Format(time.RFC3339)
+	later := time.Now().Add(8 * 24 * time.Hour).UTC().Format(time.RFC3339)
 	b.callAPI("POST", b.adminURL+"/v1/dev/advance-clock", fmt.Sprintf(`{"to":%q}`, later), nil)
 	b.visitSKU("jug")
 	b.waitForText("Last counted on")

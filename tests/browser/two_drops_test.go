@@ -55,9 +55,18 @@ func (b *browser) checkRestockWithWaitlist() {
 	b.fill("dialog [name=quantity]", "2")
 	b.waitForText("3 waitlist entries are served first.")
 	b.checkViewModes("restock-with-waitlist")
-	b.clickButton("Update stock")
+	b.restockWholeStock()
 	b.waitForMessage("Added 2 units to ridge-9. 3 waitlist entries are served first.")
 	b.waitForTexts(".sizes [data-label=waiting]", "0 1 0 2 0")
+}
+
+// restockWholeStock submits a restock that equals everything that a new SKU has received, which the server takes for a repetition.
+func (b *browser) restockWholeStock() {
+	b.t.Helper()
+	b.clickButton("Update stock")
+	b.waitForObjection("may-be-counted", "ridge-9")
+	b.allow("may-be-counted")
+	b.clickButton("Apply change")
 }
 
 func (b *browser) checkSecondDrop() {
@@ -76,7 +85,7 @@ func (b *browser) checkSecondDrop() {
 	b.clickButton("Restock")
 	b.click("dialog .all input")
 	b.fill("dialog [name=quantity]", "4")
-	b.clickButton("Update stock")
+	b.restockWholeStock()
 	b.waitForTexts(".hero .number, .sizes [data-label=waiting]", "20", "0 1 0 2 0")
 	started := b.shardTime("demo").Add(-time.Hour).Format(time.RFC3339)
 	for _, sku := range ridgeSKUs {

@@ -116,7 +116,7 @@ func (s *bulkShop) importAndUndo() {
 		rows = append(rows, api.ImportSKU{SKU: fmt.Sprintf("sku-%05d", i), OnHand: 3})
 		rows = append(rows, api.ImportSKU{SKU: fmt.Sprintf("new-%05d", i), OnHand: 3})
 	}
-	response, err := s.hosts[0].call(true, "POST", "/v1/skus/import?existing=count&booked=now", "", rows)
+	response, err := s.hosts[0].call(true, "POST", "/v1/skus/import?existing=count&booked=now&allow=count-creates-sku", "", rows)
 	if err != nil || response.status != http.StatusOK {
 		s.t.Fatalf("the import failed: %v %+v", err, response)
 	}

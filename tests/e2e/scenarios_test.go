@@ -281,13 +281,17 @@ var scenarios = []scenario{
 	{importScenario, format.Version6, []func(*scenarioRun){
 		func(r *scenarioRun) {
 			r.create("@pen", `{"on_hand":4}`)
-			rows := `[{"sku":"@pen","on_hand":9},{"sku":"@ink","on_hand":5}]`
-			r.Values["import"] = r.mustSucceed("POST /v1/skus/import?existing=count&booked=now", "", rows).header.Get("Import-Id")
+			const count, creation = `[{"sku":"@pen","on_hand":9}]`, `[{"sku":"@ink","on_hand":5}]`
+			r.Values["import"] = r.mustSucceed("POST /v1/skus/import?existing=count&booked=now", "", count).header.Get("Import-Id")
+			r.Values["creation"] = r.mustSucceed("POST /v1/skus/import", "", creation).header.Get("Import-Id")
 			r.expect("@pen", stockTotals{OnHand: 9})
 		},
 		func(r *scenarioRun) {
 			r.expectField("/v1/skus/@ink", "on_hand", "5")
 			r.mustSucceed("POST /v1/bulk/undo", "", `{"id":"$import"}`)
+			if r.Values["creation"] != "" { // In the stored data of older releases, the count has also created the SKU.
+				r.mustSucceed("POST /v1/bulk/undo", "", `{"id":"$creation"}`)
+			}
 			r.create("@ink", `{"on_hand":1}`) // The undo has deleted the imported SKU.
 			r.expect("@pen", stockTotals{OnHand: 4})
 			r.expect("@ink", stockTotals{OnHand: 1})
