@@ -109,6 +109,7 @@ func TestEmptyCount(t *testing.T) {
 	}
 	checkImportSteps(t, setUp, []importStep{
 		{"no parameter", countNow, file, "invalid-request same same", 10},
+		{"JSON without quantities", countNow, `{"sku":"mug"}`, "invalid-request", 10},
 		{"skip", countNow + "&empty=skip", file, "skipped skipped skipped", 10},
 		{"Shopify", countNow + "&empty=zero", "SKU,On hand (current),On hand (new)\nmug,10,\n", "same", 10},
 		{"an export", countNow + "&empty=zero", "sku,on_hand,exported_on_hand\nmug,,10\n", "same", 10},

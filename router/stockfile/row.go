@@ -269,8 +269,9 @@ func (r *Row) MissingQuantityError() api.FieldError {
 	return err
 }
 
-// LacksQuantityColumn reports whether the row is from a table without a quantity column. JSON has no fixed columns.
-func (r *Row) LacksQuantityColumn() bool { return !r.table.isJSON && r.table.quantityColumnIndex() < 0 }
+// LacksQuantityColumn reports whether the row is from a table without a quantity column, or from JSON in which no
+// object has a quantity.
+func (r *Row) LacksQuantityColumn() bool { return r.table.quantityColumnIndex() < 0 }
 
 // CheckUsableAsCount returns an error if the row's quantity cannot be used as an inventory count, because its column
 // may contain only the available units. It returns nil if the quantity can be used, or if the file has no quantity
