@@ -84,8 +84,9 @@ func TestWarehouseCommands(t *testing.T) {
 	expect(exitOK, "sku import --delivery D-1 "+unedited, "No units were added")
 	expect(exitError, "sku import --existing policy "+typo, "related flags: --existing policy,count")
 	expect(exitError, "sku import --existing count "+typo, "related flags: --counted-at TIME, --booked now")
+	expect(exitOK, "sku import --existing count --counted-at now --dry-run "+typo, "SKUs, whose stock is unchanged")
 	expect(exitOK, "sku import --existing count --counted-at now "+typo, "100 → 1000 on hand")
-	expect(exitOK, "sku import --existing count "+unedited, `1 unchanged (see the warnings below) Warning: 1 SKU ("fan"): No count`)
+	expect(exitOK, "sku import --existing count --prefix fan "+unedited, `1 unchanged (see the warnings below) Warning: 1 SKU ("fan"): No count`)
 
 	expect(exitUsage, "sku count fan 990", "--counted-at is required")
 	expect(exitError, "sku restock fan 5", "may-be-counted")

@@ -40,7 +40,7 @@ func TestPrepareNextDrop(t *testing.T) {
 		}
 		return nil
 	})
-	expect("bulk shoe-41 --delta 1 --dry-run", "1 waitlist entry is served first.")
+	expect("bulk shoe-41 --delta 2 --dry-run", "1 waitlist entry is served first.")
 	newStart := runCLI(t, "sku", "bulk", "shoe-41", "--sale-starts-at", "2999-01-01T00:00:00Z", "--dry-run", "--ops-url", "http://"+dev.Ops)
 	if want := "stockade sku clear-waitlist shoe-41"; newStart.ExitCode != exitOK || !strings.Contains(newStart.Stdout, want) {
 		t.Errorf("a new start exited with %d and printed %q, want success and %q", newStart.ExitCode, newStart.Stdout, want)

@@ -99,7 +99,7 @@ func showOmitted(w io.Writer, s *api.ImportSummary, im *imports.Import) {
 	case im.ZeroesMissing:
 		fmt.Fprintf(w, "These numbers include a count of 0 for %s that the file omits.\n", wording.Count(*s.Omitted, "SKU"))
 	default:
-		fmt.Fprintf(w, "The file omits %s, whose stock is unchanged. To set omitted SKUs to 0, pass --missing zero.\n",
+		fmt.Fprintf(w, "The file omits %s, whose stock is unchanged. If it lists everything that is in stock, pass --missing zero.\n",
 			wording.Count(*s.Omitted, "SKU"))
 	}
 }
