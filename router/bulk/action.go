@@ -107,19 +107,27 @@ func (a shipAction) plan(ctx context.Context, t *skuTask) error {
 		return err
 	}
 	components, _ := router.ComponentsAndMetadata(&anchor)
-	missing := slices.DeleteFunc(components, func(c api.Component) bool {
-		_, isSelected := slices.BinarySearch(a.selection, c.SKU)
-		return isSelected
-	})
-	switch {
+	switch err := checkShipmentOfNamedSKU(t.sku, components, a.selection); {
 	case !anchor.Policy.IsBundle:
 		t.step.State = stepPlanned
-	case a.namesSKUs && len(missing) > 0:
-		t.reject(codedError(allocator.CodeSKUHasComponents, plan.ExplainNoEffectOnBundle(t.sku, missing, plan.SoldUnits)))
+	case a.namesSKUs && err != nil:
+		t.reject(err)
 	default:
 		t.step.State = stepUnchanged
 	}
 	return nil
+}
+
+// checkShipmentOfNamedSKU returns an error for a bundle whose components are not all in the sorted selection.
+func checkShipmentOfNamedSKU(sku string, components []api.Component, selection []string) error {
+	missing := slices.DeleteFunc(slices.Clone(components), func(c api.Component) bool {
+		_, isSelected := slices.BinarySearch(selection, c.SKU)
+		return isSelected
+	})
+	if len(missing) == 0 {
+		return nil
+	}
+	return codedError(allocator.CodeSKUHasComponents, plan.ExplainNoEffectOnBundle(sku, missing, plan.SoldUnits))
 }
 
 func (a shipAction) apply(ctx context.Context, t *skuTask) error {

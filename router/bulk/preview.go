@@ -19,6 +19,8 @@ type Preview struct {
 	Allowed plan.Allowed
 	// IsDryRun asks for all notes. The change itself reads only what its objections and its response need.
 	IsDryRun bool
+	// NamesSKUs says that the request lists its SKUs by name.
+	NamesSKUs bool
 	// UnknownExclusions returns the excluded names that no SKU has. It may be nil.
 	UnknownExclusions func(context.Context) ([]string, error)
 
@@ -30,16 +32,16 @@ type Preview struct {
 	summary      plan.Summary
 	shipments    *api.ShipmentReport
 	short        shortfalls
-	kept         []keptSKU         // Only a dry run has them.
+	rejected     []rejectedSKU     // Only the dry run of a deletion or a shipment has them.
 	opensEarlier bool              // The rules admit the buyers of some SKU earlier than before.
 	keptBundles  map[string]string // For each component, a bundle that is not selected. It is nil until a deletion needs it.
 	readErr      error             // The error of a read that no objection needed. The notes are then incomplete.
 }
 
-// keptSKU is a SKU whose deletion would be rejected.
-type keptSKU struct {
+// rejectedSKU is a SKU that the change is going to reject.
+type rejectedSKU struct {
 	name string
-	code allocator.Code
+	err  error
 }
 
 // These are the policy fields that the planner's objections and notes depend on.
@@ -178,8 +180,8 @@ func (p *Preview) planRound(ctx context.Context, skus []string) error {
 		return err
 	}
 	plans, err := p.Router.PlanChanges(ctx, items, p.now)
-	if err == nil {
-		err = p.exemptComponents(ctx, plans)
+	if err == nil && p.Action.Delete && p.keptBundles == nil {
+		err = p.readKeptBundles(ctx)
 	}
 	if err != nil {
 		return err
@@ -190,29 +192,17 @@ func (p *Preview) planRound(ctx context.Context, skus []string) error {
 	return nil
 }
 
-// exemptComponents removes the objection to deleting a SKU that an unselected bundle contains, because that SKU stays.
-func (p *Preview) exemptComponents(ctx context.Context, plans []plan.Plan) error {
-	for i := range plans {
-		planned := &plans[i]
-		if !planned.HasObjection(api.ObjectionSoldUnits) {
-			continue
-		}
-		if p.keptBundles == nil {
-			bundles, err := p.Router.ComponentsByBundle(ctx)
-			if err != nil {
-				return err
-			}
-			maps.DeleteFunc(bundles, func(bundle string, _ []api.Component) bool {
-				_, isSelected := slices.BinarySearch(p.selection, bundle)
-				return isSelected
-			})
-			p.keptBundles = bundleIndex(bundles).bundleByComponent()
-		}
-		if p.keptBundles[planned.Change.SKU] != "" {
-			planned.Objections = nil
-			planned.DiscardedUnits = 0
-		}
+// readKeptBundles finds the components that a deletion leaves, because an unselected bundle contains them.
+func (p *Preview) readKeptBundles(ctx context.Context) error {
+	bundles, err := p.Router.ComponentsByBundle(ctx)
+	if err != nil {
+		return err
 	}
+	maps.DeleteFunc(bundles, func(bundle string, _ []api.Component) bool {
+		_, isSelected := slices.BinarySearch(p.selection, bundle)
+		return isSelected
+	})
+	p.keptBundles = bundleIndex(bundles).bundleByComponent()
 	return nil
 }
 
@@ -291,27 +281,44 @@ func (p *Preview) showsShipment(change *plan.Change, before *plan.State) bool {
 }
 
 func (p *Preview) add(planned *plan.Plan) {
+	sku := planned.Change.SKU
+	if err := p.rejectionOf(planned); err != nil && p.IsDryRun {
+		p.rejected = append(p.rejected, rejectedSKU{sku, err})
+	}
+	if p.keptBundles[sku] != "" { // The SKU stays, so it raises no objection.
+		return
+	}
 	p.summary.Add(planned)
 	if planned.Change.Policy != nil && planned.Before != nil && !planned.ClosesOrPostponesSale() {
 		p.opensEarlier = true
-	}
-	if p.IsDryRun && p.Action.Delete && planned.Rejection != nil {
-		p.kept = append(p.kept, keptSKU{planned.Change.SKU, planned.Rejection.Code})
 	}
 	if p.showsShipment(planned.Change, planned.Before) {
 		p.shipments = plan.WithShipment(p.shipments, planned.StockAfterShipment())
 	}
 	if p.IsDryRun && p.Action.mayCauseShortfall() {
-		p.short.set(planned.Change.SKU, planned.After.Shortfall()-planned.Before.Shortfall())
+		p.short.set(sku, planned.After.Shortfall()-planned.Before.Shortfall())
 	}
+}
+
+// rejectionOf returns the error with which a deletion or a shipment is going to reject a SKU, or nil.
+func (p *Preview) rejectionOf(planned *plan.Plan) error {
+	switch sku := planned.Change.SKU; {
+	case p.Action.Delete && planned.Rejection != nil:
+		return notDeletableError(sku, router.PlanError(planned))
+	case p.keptBundles[sku] != "":
+		return &router.ComponentInUse{SKU: allocator.SKU(sku), Bundle: allocator.SKU(p.keptBundles[sku])}
+	case p.Action.SoldBefore != 0 && p.NamesSKUs:
+		return checkShipmentOfNamedSKU(sku, planned.Before.Settings.Components, p.selection)
+	}
+	return nil
 }
 
 // Report adds the findings to the result. The change itself reports its shortfalls when it has caused them.
 func (p *Preview) Report(ctx context.Context, progress *Progress) {
 	p.summary.AddTo(&progress.Result)
 	progress.Result.Shipments = p.shipments
-	for _, sku := range p.kept {
-		progress.addError(sku.name, notDeletableError(sku.name, &router.Rejection{Code: sku.code}))
+	for _, sku := range p.rejected {
+		progress.addError(sku.name, sku.err)
 	}
 	p.short.report(ctx, p.Router, progress)
 	if p.readErr != nil && p.IsDryRun {

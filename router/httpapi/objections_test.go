@@ -466,6 +466,7 @@ func TestActionWithoutEffectOnABundleFails(t *testing.T) {
 		`"skus":["kit","mug","demo"]`: {2, 1, 0},
 		`"prefix":"kit"`:              {0, 1, 0},
 	} {
+		h.wantCounts("the dry run of "+selection, bulkCounts(h.postBulk("?dry_run=1", `{`+selection+`,`+ship+`}`)), 0, 0, want[2])
 		h.wantCounts(selection, bulkCounts(h.postBulk("", `{`+selection+`,`+ship+`}`)), want[0], want[1], want[2])
 	}
 }
@@ -536,6 +537,7 @@ func TestComponentThatStaysRaisesNoObjection(t *testing.T) {
 	h.sellUnits("mug", 1, "ann")
 	h.postBulk("", `{"all":true,"paused":true}`)
 	h.do("DELETE", "/v1/skus/mug", "").wantProblem(http.StatusConflict, "sku-is-component")
+	h.wantCounts("the dry run", bulkCounts(h.postBulk("?dry_run=1", `{"skus":["demo","mug"],"delete":true}`)), 0, 0, 1)
 	h.wantCounts("the deletion", bulkCounts(h.postBulk("", `{"skus":["demo","mug"],"delete":true}`)), 1, 0, 1)
 	h.do("POST", "/v1/bulk", `{"skus":["kit","mug"],"delete":true}`).wantProblem(http.StatusConflict, api.ObjectionSoldUnits)
 }

@@ -48,6 +48,7 @@ func (c *call) newPreview(body *api.BulkRequest) *bulk.Preview {
 		Action:            bulk.ActionOf(body),
 		Allowed:           c.allowed(),
 		IsDryRun:          c.boolParam("dry_run"),
+		NamesSKUs:         body.SKUs != nil,
 		UnknownExclusions: func(ctx context.Context) ([]string, error) { return c.findUnknownSKUs(ctx, body.Without) },
 	}
 }

@@ -2434,8 +2434,8 @@ export interface MoveRequest {
 export interface ChangeSkusRequest {
   /**
    * Set to `1` to see how many SKUs are selected, the objections, whether waiting buyers would be admitted, and the
-   * effects on the stock, without changing anything. For `delete`, `reasons` reports the SKUs that are on sale or have
-   * open orders.
+   * effects on the stock, without changing anything. For `delete` and `sold_before`, `reasons` reports the SKUs that
+   * would be rejected.
    */
   dry_run?: '' | '0' | '1' | 'false' | 'true' | undefined
   /** Selects SKUs by name, up to 100,000. */

@@ -1614,7 +1614,7 @@ class Stockade extends Client
      *
      * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected, the
      *     objections, whether waiting buyers would be admitted, and the effects on the stock, without changing
-     *     anything. For `delete`, `reasons` reports the SKUs that are on sale or have open orders.
+     *     anything. For `delete` and `sold_before`, `reasons` reports the SKUs that would be rejected.
      * @param list<string>|null $skus Selects SKUs by name, up to 100,000.
      * @param string|null $prefix Selects SKUs whose names start with this prefix.
      * @param string|null $search Selects SKUs that match all of these space-separated words, ignoring case. Each word
