@@ -10,7 +10,7 @@
 //
 // Connections between nodes use mutual TLS. The certificate of node a is valid for the name a.node.stockade, and
 // that of router r for r.router.stockade. A node verifies the name of its peer, and not the address. Both kinds of
-// certificate are also valid for the addresses that clients use.
+// certificate are also valid for the addresses that clients use. A certificate without such a name grants no access.
 //
 // Reload reads the files again if they have changed. Open connections are not affected.
 package certs
@@ -77,7 +77,7 @@ type certSet struct {
 type PortKind uint8
 
 const (
-	// PeerPort is for other nodes and routers, which must present a certificate from the cluster's CA.
+	// PeerPort is for other nodes and routers, which must present their certificates.
 	PeerPort PortKind = iota
 	// HTTPPort is for API clients, for which a certificate is optional.
 	HTTPPort
@@ -105,21 +105,8 @@ func (c *Certs) EarliestExpiry() time.Time { return c.current.Load().earliestExp
 func (c *Certs) ExpiringFile() string { return c.current.Load().expiringFile }
 
 // TrustsAncestorOfIssuer reports whether ca.crt has a CA above the one that issued tls.crt or http.crt, such as a
-// company's root. Every client certificate below that CA then has full access. It returns false if c is nil.
+// company's root. Every CA below it can then issue a member's certificate. It returns false if c is nil.
 func (c *Certs) TrustsAncestorOfIssuer() bool { return c != nil && c.current.Load().trustsAncestor }
-
-// SetNode declares that the certificates belong to the node with the given ID. It must precede any concurrent use.
-func (c *Certs) SetNode(id string) { c.nodeName = id + nodeDNSNameSuffix }
-
-// CheckCoversNode returns an error if tls.crt is not valid for the node of SetNode. It returns nil for a router.
-func (c *Certs) CheckCoversNode() error { return c.current.Load().checkCoversNode(c.nodeName) }
-
-func (s *certSet) checkCoversNode(nodeName string) error {
-	if nodeName == "" {
-		return nil
-	}
-	return s.ownCert.Leaf.VerifyHostname(nodeName)
-}
 
 // ErrExpired carries the advice for an error for which IsExpiredError returns true.
 var ErrExpired = errors.New("a certificate has expired, or this machine's clock is wrong: run stockade certs create on the machine that has ca.key, " +
@@ -152,7 +139,7 @@ func (c *Certs) CheckHTTPCertCoversHost(host string) (err error) {
 // Reload reads the files again, and reports whether they have changed. After an error the previous certificates
 // stay in use, because a file may be only partly written.
 //
-// A node also keeps its certificates while they let peers connect to it and the new ones would not. Each call checks
+// A process also keeps its certificates while its peers accept them and would reject the new ones. Each call checks
 // that again, so the new files load once the previous certificate has expired.
 func (c *Certs) Reload() (changed bool, err error) {
 	files, err := readFiles(c.dir, trustedCAsFile, certFile, keyFile, httpCertFile, httpKeyFile)
@@ -168,17 +155,17 @@ func (c *Certs) Reload() (changed bool, err error) {
 	if err := next.load(files); err != nil {
 		return false, fmt.Errorf("cannot use the certificates in %s: %w", c.dir, err)
 	}
-	if err := next.checkCoversNode(c.nodeName); err != nil && old.isUsableBy(c.nodeName) {
-		return false, fmt.Errorf("cannot use the files in %s, because %s is not this node's certificate (%w): copy this node's own subdirectory there before it restarts",
+	if err := next.checkOwnName(c.nodeName); err != nil && old != nil && old.isUsableBy(c.nodeName) {
+		return false, fmt.Errorf("cannot use the files in %s, because %s is not this process's certificate (%w): copy its own subdirectory there before it restarts",
 			c.dir, certFile, err)
 	}
 	c.current.Store(next)
 	return true, nil
 }
 
-// isUsableBy reports whether the certificate covers a node's name, and is still valid.
+// isUsableBy reports whether the certificate has the name that the process needs, and is still valid.
 func (s *certSet) isUsableBy(nodeName string) bool {
-	return s.checkCoversNode(nodeName) == nil && verifyChain(s.ownCert, s.roots) == nil
+	return s.checkOwnName(nodeName) == nil && verifyChain(s.ownCert, s.roots) == nil
 }
 
 // load initializes s from the contents of the files, which are in the order in which Reload reads them.
@@ -212,7 +199,10 @@ func (s *certSet) load(files [][]byte) error {
 		presented = append(presented, public)
 	}
 	s.serverConfigs = [numPortKinds]*tls.Config{
-		PeerPort: s.tlsConfig(func(t *tls.Config) { t.ClientAuth = tls.RequireAndVerifyClientCert }),
+		PeerPort: s.tlsConfig(func(t *tls.Config) {
+			t.ClientAuth = tls.RequireAndVerifyClientCert
+			t.VerifyConnection = requireMember
+		}),
 		HTTPPort: s.tlsConfig(func(t *tls.Config) {
 			// The server presents the first certificate that is valid for the requested name, or else the first
 			// one.

@@ -30,12 +30,12 @@ func TestNodeKeepsItsCertificateUntilItExpires(t *testing.T) {
 		copyCertificate(t, ca, "b", "a")
 		for range 2 {
 			changed, err := a.Reload()
-			if changed || err == nil || !strings.Contains(err.Error(), "not a.node.stockade") || a.CheckCoversNode() != nil {
+			if changed || err == nil || !strings.Contains(err.Error(), "not a.node.stockade") || a.CheckOwnName() != nil {
 				t.Errorf("Reload with the certificate of b returned %v, %v, want no change and an error that names a", changed, err)
 			}
 		}
 		time.Sleep(2 * time.Hour)
-		if changed, err := a.Reload(); !changed || err != nil || a.CheckCoversNode() == nil {
+		if changed, err := a.Reload(); !changed || err != nil || a.CheckOwnName() == nil {
 			t.Errorf("after the expiry, Reload returned %v, %v, want it to load the certificate of b", changed, err)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"stockade/allocator"
+	"stockade/internal/certs"
 	"stockade/internal/wording"
 	"stockade/router"
 	"stockade/router/access"
@@ -18,8 +19,8 @@ import (
 )
 
 // This file implements authentication and authorization. A client authenticates with a bearer token or with a
-// certificate of the cluster. Only the cluster's own machines have such a certificate, and it permits every
-// operation. While the cluster requires no token, every client may perform every operation.
+// certificate of the cluster, which is that of a node or a router and permits every operation. Any other certificate
+// counts as absent. While the cluster requires no token, every client may perform every operation.
 
 // These are the details of 401 responses.
 const (
@@ -129,10 +130,8 @@ func forbiddenError(detail string) error {
 	return &problems.Error{Code: problems.Forbidden, Detail: detail}
 }
 
-// hasClusterCertificate reports whether the client has presented a verified certificate of the cluster.
-func (q *request) hasClusterCertificate() bool {
-	return q.head.TLS != nil && len(q.head.TLS.VerifiedChains) > 0
-}
+// hasClusterCertificate reports whether the client has presented the verified certificate of a node or a router.
+func (q *request) hasClusterCertificate() bool { return certs.IsFromMember(q.head.TLS) }
 
 // applyRateLimit counts the request against the token's quota for the route, and sets the RateLimit headers. It
 // returns an error if the quota is used up.

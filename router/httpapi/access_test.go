@@ -209,6 +209,13 @@ func (r *flushHookRecorder) Flush() {
 	r.onFlush()
 }
 
+// verifiedAs returns the state of a connection whose client has a verified certificate with the given DNS name.
+func verifiedAs(dnsName string) *tls.ConnectionState {
+	commonName, _, _ := strings.Cut(dnsName, ".")
+	cert := &x509.Certificate{Subject: pkix.Name{CommonName: commonName}, DNSNames: []string{dnsName}}
+	return &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{cert}}}
+}
+
 // TestClusterCertificateReplacesToken checks that a client with a certificate of the cluster needs no token, and
 // that no client needs one while the cluster has no tokens.
 func TestClusterCertificateReplacesToken(t *testing.T) {
@@ -216,7 +223,9 @@ func TestClusterCertificateReplacesToken(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/v1/cluster/tokens", nil)
 	r.TLS = &tls.ConnectionState{}
 	h.send(r).wantProblem(http.StatusUnauthorized, problems.Unauthorized)
-	r.TLS.VerifiedChains = [][]*x509.Certificate{{{Subject: pkix.Name{CommonName: "a"}}}}
+	r.TLS = verifiedAs("laptop.example.com")
+	h.send(r).wantProblem(http.StatusUnauthorized, problems.Unauthorized)
+	r.TLS = verifiedAs("a.node.stockade")
 	h.send(r).wantStatus(http.StatusOK)
 	if !strings.Contains(h.log.String(), `who="certificate a"`) {
 		t.Errorf("the log is %s, want it to name the certificate", h.log)
@@ -249,7 +258,7 @@ func TestLogNamesCertificateIfTokenIsInsufficient(t *testing.T) {
 		r.Header.Set("Authorization", strings.TrimPrefix(headers[tt.token], "Authorization: "))
 		r.Header.Set("Content-Type", "application/json")
 		r.Header.Set("Idempotency-Key", "k")
-		r.TLS = &tls.ConnectionState{VerifiedChains: [][]*x509.Certificate{{{Subject: pkix.Name{CommonName: "a"}}}}}
+		r.TLS = verifiedAs("a.node.stockade")
 		h.send(r).wantStatus(http.StatusOK)
 		if !strings.Contains(h.log.String(), `who="`+tt.want+`"`) {
 			t.Errorf("%s with token %s logged %s, want it to name %s", tt.path, tt.token, h.log, tt.want)

@@ -53,7 +53,7 @@ func TestCertificateSlipsUnderLoad(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		awaitLogLine(t, nodes[1], "tls.crt is not this node's certificate")
+		awaitLogLine(t, nodes[1], "tls.crt is not this process's certificate")
 		nodes[2].Restart(t) // Its new connections verify the certificate that n2 has kept.
 		if report := run("doctor").Stdout; strings.Contains(report, "cannot be verified") {
 			t.Errorf("doctor printed %s, want n2 to have kept its certificate", report)
@@ -70,8 +70,8 @@ func TestCertificateSlipsUnderLoad(t *testing.T) {
 	})
 }
 
-// TestCompanyRootInTrustedCAs checks that a node warns of a company's root, and that the manual's recipe locks out the
-// company's other certificates.
+// TestCompanyRootInTrustedCAs checks that a node warns of a company's root, and that the company's other
+// certificates get no access.
 func TestCompanyRootInTrustedCAs(t *testing.T) {
 	t.Parallel()
 	root := companyca.NewRoot(t, "root")
@@ -88,9 +88,14 @@ func TestCompanyRootInTrustedCAs(t *testing.T) {
 		isLogged := strings.Contains(testfile.Read(t, filepath.Join(node.Dir, "a.log")), warning)
 		isReported := strings.Contains(proctest.RunCommand(t, "doctor", url, "--certs", dir).Stdout, warning)
 		isAdmitted := proctest.RunCommand(t, "token", "list", url, "--certs", laptop).ExitCode == clitest.ExitOK
-		if want := trusted == root; isLogged != want || isReported != want || isAdmitted != want {
-			t.Errorf("the log warns: %v, doctor warns: %v, the laptop has access: %v; want %v for each", isLogged, isReported, isAdmitted, want)
+		if want := trusted == root; isLogged != want || isReported != want {
+			t.Errorf("the log warns: %v, doctor warns: %v; want %v for both", isLogged, isReported, want)
 		}
+		if isAdmitted {
+			t.Error("the laptop has listed the tokens, want no access")
+		}
+		router := []string{"router", "--initial-cluster", "a=" + node.Peer, "--certs", laptop, "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0"}
+		proctest.RunCommand(t, router...).ExpectCodeAndStderr(t, clitest.ExitError, "ID.router.stockade")
 		node.Stop(t)
 	}
 }

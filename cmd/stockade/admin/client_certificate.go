@@ -1,6 +1,10 @@
 package admin
 
-import "net/http"
+import (
+	"net/http"
+
+	"stockade/internal/certs"
+)
 
 // HasClientCertificate reports whether a client from NewHTTPClient can authenticate with a certificate.
 func HasClientCertificate(client *http.Client) bool {
@@ -9,5 +13,5 @@ func HasClientCertificate(client *http.Client) bool {
 		transport = withToken.RoundTripper
 	}
 	t, ok := transport.(*http.Transport)
-	return ok && t.TLSClientConfig != nil && len(t.TLSClientConfig.Certificates) > 0
+	return ok && certs.PresentsMemberCertificate(t.TLSClientConfig)
 }

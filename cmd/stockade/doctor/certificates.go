@@ -56,7 +56,7 @@ func checkCertificates(o *observations) (found []Finding) {
 		}
 		if p.metrics.sum("stockade_certificate_ancestor_trusted") > 0 {
 			found = append(found, newFinding(levelWarning, "Keep only a CA that is dedicated to this cluster in that file, as docs/operations/security.md describes",
-				"the ca.crt of %s %s contains a CA above the issuer of its certificate, so every client certificate below that CA has full access", p.role, p.id))
+				"the ca.crt of %s %s contains a CA above the issuer of its certificate, so every CA below it can issue a certificate with full access", p.role, p.id))
 		}
 		if p.readiness.AcceptsPlain {
 			found = append(found, newFinding(levelWarning, "Once all nodes, routers and clients use TLS, restart the "+p.role+" without --accept-plain",

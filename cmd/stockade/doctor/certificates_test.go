@@ -13,6 +13,9 @@ import (
 	"stockade/router/api"
 )
 
+// nodeCertificate is what a client presents when it runs on a node.
+var nodeCertificate = []tls.Certificate{{Leaf: &x509.Certificate{DNSNames: []string{"a.node.stockade"}}}}
+
 // TestCertificateFindings checks that a failed certificate check is reported as such, and not as a network problem.
 func TestCertificateFindings(t *testing.T) {
 	unknownCA := &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}
@@ -46,7 +49,7 @@ func TestCertificateFindings(t *testing.T) {
 			o.nodes[2].adminPortErr = wrongName
 		}, []string{"problem" + unverifiedC}},
 		"a node that lacks the new CA": {func(o *observations) {
-			o.http.Transport = &http.Transport{TLSClientConfig: &tls.Config{Certificates: make([]tls.Certificate, 1)}}
+			o.http.Transport = &http.Transport{TLSClientConfig: &tls.Config{Certificates: nodeCertificate}}
 			o.nodes[2].adminPortErr = unauthorized
 		}, []string{"problem certs node c does not accept"}},
 		"a proxy in front of the data port": {func(o *observations) { o.nodes[2].dataPortErr = unknownCA }, []string{"warning" + unverifiedC}},
@@ -82,7 +85,7 @@ func TestCertificateFindings(t *testing.T) {
 func TestRejectedCertificateAtTheAdminURL(t *testing.T) {
 	o := healthyObservations(t)
 	o.scheme = "https:"
-	o.http = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{Certificates: make([]tls.Certificate, 1)}}}
+	o.http = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{Certificates: nodeCertificate}}}
 	o.adminURLErrs = []error{&admin.Problem{Problem: api.Problem{Status: http.StatusUnauthorized}}}
 	if found := o.runChecks()[0]; !strings.Contains(found.Action, "--certs") {
 		t.Errorf("the first finding is %+v, want advice about --certs", found)

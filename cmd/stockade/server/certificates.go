@@ -26,12 +26,12 @@ func (s *portSecurity) reloadCerts() (logAttrs []any, err error) {
 // warnOfWrongCerts logs a warning if the certificates admit too many clients, or no peers.
 func (s *portSecurity) warnOfWrongCerts() {
 	if s.certs.TrustsAncestorOfIssuer() {
-		s.log.Warn("ca.crt contains a CA above the issuer of this process's certificate, so every client certificate below that CA has full access; " +
+		s.log.Warn("ca.crt contains a CA above the issuer of this process's certificate, so every CA below it can issue a certificate with full access; " +
 			"keep only a CA that is dedicated to this cluster in ca.crt")
 	}
-	if err := s.certs.CheckCoversNode(); err != nil {
-		s.log.Warn("tls.crt is not this node's certificate, so other nodes and routers cannot connect to this node; "+
-			"copy this node's own subdirectory to its --certs directory", "error", err)
+	if err := s.certs.CheckOwnName(); err != nil {
+		s.log.Warn("tls.crt is not this process's certificate, so its connections to and from nodes fail; "+
+			"copy its own subdirectory to its --certs directory", "error", err)
 	}
 }
 

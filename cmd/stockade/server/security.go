@@ -74,7 +74,7 @@ func newPortSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) 
 	})
 	trustsAncestor := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "stockade_certificate_ancestor_trusted",
-		Help: "1 if this process's `ca.crt` contains a CA above the issuer of `tls.crt` or `http.crt`, such as a company's root. Every client certificate below that CA has full access.",
+		Help: "1 if this process's `ca.crt` contains a CA above the issuer of `tls.crt` or `http.crt`, such as a company's root. Every CA below it can issue a certificate with full access.",
 	}, func() float64 {
 		if c.TrustsAncestorOfIssuer() {
 			return 1

@@ -16,6 +16,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/settings"
+	"stockade/internal/certs"
 	"stockade/router/access"
 	"stockade/router/api"
 )
@@ -87,7 +88,7 @@ func becomesOnlyCredential(cmd *cobra.Command, client *admin.Client, changed *ap
 		return false, err
 	}
 	usesTLS := slices.ContainsFunc(loaded.AdminURLs(), func(url string) bool { return strings.HasPrefix(url, "https://") })
-	if usesTLS && config != nil && len(config.Certificates) > 0 {
+	if usesTLS && certs.PresentsMemberCertificate(config) {
 		return false, nil
 	}
 	if !slices.ContainsFunc(existing.Tokens, func(t api.Token) bool { return t.Role == api.RoleAdmin }) {
