@@ -7,7 +7,7 @@
 # 4. Mount two files in /etc/prometheus/stockade: the cluster's ca.crt, and an API token in a file named "token".
 #    To create the token, run:
 #
-#   (set -C; kubectl -n stockade exec stockade-0 -- /stockade token create prometheus --role read --certs /certs > token)
+#   (set -C; kubectl -n stockade exec stockade-0 -- /stockade token create prometheus --role monitor --certs /certs > token)
 scrape_configs:
   - job_name: stockade
     scrape_interval: 5s

@@ -11,8 +11,8 @@
 # Add two files to this directory:
 #
 #   ca.crt  The cluster's CA certificate.
-#   token   An API token with the read role, which cannot change anything. To create it, run:
-#           (set -C; stockade token create prometheus --role read > token)
+#   token   An API token with the monitor role, which sees no buyer and no order. To create it, run:
+#           (set -C; stockade token create prometheus --role monitor > token)
 #
 # For a cluster without TLS, set "scheme: http" and remove tls_config. If authentication is off, also remove
 # authorization.

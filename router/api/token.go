@@ -5,7 +5,9 @@ type Role string
 
 // These constants are the roles. Each role includes the permissions of the roles before it.
 const (
-	// RoleRead allows reading stock, reservations, events and the cluster status.
+	// RoleMonitor allows reading metrics, the cluster status and the stock levels of a wallboard, but no buyer and no order.
+	RoleMonitor Role = "monitor"
+	// RoleRead also allows reading SKUs, reservations, buyers, events, reports and the audit log.
 	RoleRead Role = "read"
 	// RoleSell also allows creating and managing reservations.
 	RoleSell Role = "sell"

@@ -130,7 +130,7 @@ func (l *machineFaultRun) startMonitoring(all []*proctest.Process) {
 	for _, p := range all {
 		targets = append(targets, strconv.Quote(p.Ops))
 	}
-	token := l.runAdminCommand("token", "create", "prometheus", "--role", "read")
+	token := l.runAdminCommand("token", "create", "prometheus", "--role", "monitor")
 	l.alerts = &alertChecker{processes: all, began: time.Now(), prometheusServer: startPrometheus(l.t, map[string]string{
 		"ca.crt":               testfile.Read(l.t, filepath.Join(l.certsDir, "ca.crt")),
 		"token":                token,

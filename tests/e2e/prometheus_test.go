@@ -117,7 +117,7 @@ func startMonitoredCluster(t *testing.T, nodes []*proctest.Process, extraTargets
 	w.prometheusServer = startPrometheus(t, map[string]string{
 		"exporters.yml": fmt.Sprintf("- targets: [%q]\n", w.exporterAddr),
 		"ca.crt":        testfile.Read(t, filepath.Join(w.certsDir, "ca.crt")),
-		"token":         w.runAdminCommand(t, "token", "create", "prometheus", "--role", "read"),
+		"token":         w.runAdminCommand(t, "token", "create", "prometheus", "--role", "monitor"),
 		"targets/stockade.yml": fmt.Sprintf("- targets: [%q, %q, %q]\n- targets: [%q]\n  labels: {__scheme__: http}\n%s",
 			w.nodes[0].Ops, w.nodes[1].Ops, w.nodes[2].Ops, w.router.Ops, extraTargets),
 	}, strings.NewReplacer(append(times, shortenedTimes...)...))

@@ -1,7 +1,7 @@
 // Which page is shown, and what all pages have around them.
 import {clock, text, trouble} from './ui.js';
 import {keepFocusInPage} from './focus.js';
-import {age, live, onNews, stale, watch} from './live.js';
+import {age, isMonitor, live, onNews, stale, watch} from './live.js';
 import {abortPageReads} from './page-reads.js';
 import {sale} from './sale.js';
 import {startServerClock} from './server-clock.js';
@@ -44,11 +44,13 @@ function takeToken() {
 
 const main = document.getElementById('main');
 let page;
-let isPageRestricted = false; // whether the page was replaced because the token has a SKU prefix
+let isPageRestricted = false; // whether the page was replaced because of the token's SKU prefix or role
 
 // mustRestrictPage reports whether the token cannot use the page in the address. The manual and the wallboard
 // work without the stream.
-const mustRestrictPage = () => live.isRestricted && !/^#\/?(docs|wall)\/./.test(location.hash);
+const mustRestrictPage = () => (live.isRestricted
+  ? !/^#\/?(docs|wall)\/./.test(location.hash)
+  : isMonitor() && !/^#\/?(docs|wall|group-wall)\/./.test(location.hash));
 
 // decoded is a name in the address; one that was typed may have a bare %.
 const decoded = (name) => { try { return decodeURIComponent(name); } catch { return name; } };

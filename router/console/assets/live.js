@@ -35,6 +35,9 @@ export const stale = () => live.heard > 0 && performance.now() - live.heard > ST
 // buyerRuleOfLimit returns the policy fields with which a new per-buyer limit requires a buyer. From format 12 on, every limit does.
 export const buyerRuleOfLimit = () => (live.moment?.cluster.format < 12 ? {buyer_required: true} : {});
 
+// isMonitor reports whether the viewer's role permits only wallboards.
+export const isMonitor = () => live.moment?.viewer?.role === 'monitor';
+
 // age is how long ago the SKU was counted, in milliseconds, if that is too long for figures of now; otherwise 0.
 export function age() {
   const {at, counted} = live.moment;
@@ -109,7 +112,7 @@ function take(moment) {
 
 // remember reads what was changed in the time that charts show.
 async function remember() {
-  if (document.hidden || !live.moment || stale()) return;
+  if (document.hidden || !live.moment || stale() || isMonitor()) return;
   try {
     const {data} = await json('GET', `v1/diary?${new URLSearchParams({limit: 1000, since: new Date(serverNow() - 1000 * KEEP).toISOString()})}`);
     live.notes = data;

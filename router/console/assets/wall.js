@@ -96,7 +96,7 @@ export function wall(names, groupName = '') {
   // Without tokens every link can do everything.
   const pass = el('button.as-admin', {hidden: !sessionStorage.getItem('token'), onclick: () => attempt(pass, async () => {
     pass.replaceWith(el('input', {value: await reading(), readOnly: true, ariaLabel: 'Read-only link', onfocus(event) { event.target.select(); }}));
-    say('Link created. Anyone who has it can view every page of the console, but can’t make changes.');
+    say('Link created. It shows stock levels, but no buyers or orders.');
   })}, 'Create read-only link');
   document.body.classList.add('wall');
   refresh();
@@ -132,12 +132,12 @@ function stateOf(s) {
 // onWall leads to this page with some SKUs.
 export const onWall = (skus) => `#/wall/${skus.map(encodeURIComponent).join('/')}`;
 
-// reading is the address of this page with a token of its own, which has the role read.
+// reading is the address of this page with a token of its own, which has the role monitor.
 async function reading() {
-  if (!crypto.subtle) throw new Error('Can’t create the link because the browser requires HTTPS to generate a token. Run “stockade token create wall --role read” and sign in with that token instead.');
+  if (!crypto.subtle) throw new Error('Can’t create the link because the browser requires HTTPS to generate a token. Run “stockade token create wall --role monitor” and sign in with that token instead.');
   const name = `wall-${newKey().slice(0, 6)}`;
   const secret = `stk_${name}_${newKey()}${newKey()}`;
   const sum = new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(secret)));
-  await json('PUT', `v1/cluster/tokens/${name}`, {body: {role: 'read', sha256: Array.from(sum, (b) => b.toString(16).padStart(2, '0')).join('')}});
+  await json('PUT', `v1/cluster/tokens/${name}`, {body: {role: 'monitor', sha256: Array.from(sum, (b) => b.toString(16).padStart(2, '0')).join('')}});
   return `${location.href}?token=${secret}`;
 }

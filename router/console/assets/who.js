@@ -1,7 +1,7 @@
 // Who looks at the page, and what that one may do. A button says by a class which role it needs, and is hidden from other roles.
 import {askToken, el, text} from './ui.js';
 
-const ROLES = ['read', 'sell', 'stock', 'staff', 'admin'];
+const ROLES = ['monitor', 'read', 'sell', 'stock', 'staff', 'admin'];
 let role = sessionStorage.getItem('role') ?? 'admin'; // remembered, so that a reload does not show other roles' buttons for a moment
 document.body.dataset.role = role;
 

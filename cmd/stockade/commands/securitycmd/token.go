@@ -38,6 +38,7 @@ token. That token must have the admin role.
 
 Each token has one role:
 
+  - monitor: can read metrics and show a wallboard, but sees no buyer or order.
   - read: can read everything.
   - sell: can also create and manage reservations.
   - stock: can also record inventory counts, move stock between SKUs, and mark a
@@ -61,7 +62,7 @@ A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
 
 // withTokenFlags adds the flags for a token's role, SKU prefix, rate limit and lifetime, and the admin API flags.
 func withTokenFlags(cmd *cobra.Command, want *api.PutTokenRequest) *cobra.Command {
-	cmd.Flags().StringVar((*string)(&want.Role), "role", "", "the token's role: `read|sell|stock|staff|admin`")
+	cmd.Flags().StringVar((*string)(&want.Role), "role", "", "the token's `ROLE`: monitor, read, sell, stock, staff or admin")
 	cmd.Flags().StringVar(&want.SKUPrefix, "sku-prefix", "", "restrict the token to SKUs that start with `TEXT`")
 	cmd.Flags().Int64Var(&want.RequestsPerSecond, "requests-per-second", 0, "rate limit of the token on each node and router (0: no limit)")
 	cmd.Flags().Var(new(settings.DurationFlag), "valid-for", "time from now until the token expires (0: never expires)")
@@ -126,7 +127,7 @@ limits, except for those that you pass.`,
 	path := cmd.Flags().String("from-file", "", "use the existing token in `FILE` instead of generating one")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if want.Role == "" {
-			return cli.UsageErrorf(cmd, "--role is required: read, sell, stock, staff or admin")
+			return cli.UsageErrorf(cmd, "--role is required: monitor, read, sell, stock, staff or admin")
 		}
 		isExisting := cmd.Flags().Changed("from-file")
 		if isExisting {
