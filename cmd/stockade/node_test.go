@@ -127,3 +127,22 @@ func TestTokens(t *testing.T) {
 	wantStatus(router.HTTP, renewed, http.StatusUnauthorized)
 	runCLI(t, "token", "change", "shop", "--role", "read", "--ops-url", "http://"+dev.Ops).ExpectCodeAndStderr(t, exitError, `"shop"`, "token list")
 }
+
+func TestOnlyInsecureNodeAcceptsForeignHost(t *testing.T) {
+	for flag, want := range map[string]int{"--insecure=false": http.StatusForbidden, "--insecure": http.StatusOK} {
+		dev := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1", flag)...)
+		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+dev.addrs.Ops+"/v1/cluster", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.Host = "page.example"
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = response.Body.Close()
+		if response.StatusCode != want {
+			t.Errorf("with %s, a foreign host got status %d, want %d", flag, response.StatusCode, want)
+		}
+	}
+}

@@ -86,7 +86,7 @@ func TestMain(m *testing.M) {
 // serveInCurrentMode serves a request through ServeAsync or ServeHTTP, depending on useEventLoops. The admin port has
 // no event loops.
 func serveInCurrentMode(h http.Handler, w http.ResponseWriter, r *http.Request) {
-	if port, ok := h.(*portHandler); !ok || port.servesManual || !useEventLoops || !serveOnLoop(port, w, r) {
+	if port, ok := h.(*portHandler); !ok || port.isAdminPort || !useEventLoops || !serveOnLoop(port, w, r) {
 		h.ServeHTTP(w, r)
 	}
 }

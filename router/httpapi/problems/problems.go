@@ -203,8 +203,8 @@ var nonRejectionDefinitions = []definition{
 	{Explanation: api.Explanation{
 		Code: CrossOrigin, Status: http.StatusForbidden,
 		Title: "Cross-origin request rejected",
-		What:  "A browser sent a write request on behalf of a web page from another origin.",
-		Do:    "Call Stockade from your server, not from a web page.",
+		What:  "A browser sent a write request on behalf of a web page from another origin, or a port without authentication got a request for a foreign host name.",
+		Do:    "Call Stockade from your server, not from a web page. For a rejected host name, use localhost or an IP address, create an admin token, or start the process with --insecure.",
 	}},
 	{Explanation: api.Explanation{
 		Code: Unauthorized, Status: http.StatusUnauthorized,
