@@ -10,11 +10,12 @@
 # To add a node, change the scale of n4 or n5 from 0 to 1, and run the command above again. Before you scale a node
 # back to 0, remove it from the cluster with "stockade cluster remove".
 #
-# The certs service creates the TLS certificates for all other services. Clients on the host must trust ca.crt and send
-# an API token. Run administrative commands in a router's container, which has a certificate with full access. These
-# commands copy ca.crt to the host, create a SKU, and create a token:
+# The certs service creates the TLS certificates and exits. Only that service mounts the volume with the CA's key, and every
+# other service gets only its own key. Clients on the host must trust ca.crt and send an API token. Run administrative
+# commands in a router's container, which has a certificate with full access.
+# These commands copy ca.crt to the host, create a SKU, and create a token:
 #
-#   docker compose -f deploy/container/compose.yml cp r1:/certs/ca.crt .
+#   docker compose -f deploy/container/compose.yml cp r1:/certs/router/ca.crt .
 #   docker compose -f deploy/container/compose.yml exec r1 /stockade sku put tee-black --on-hand 1000
 #   docker compose -f deploy/container/compose.yml exec r1 /stockade token create shop --role sell
 x-stockade: &stockade
@@ -44,7 +45,7 @@ x-node: &node
 
 x-router: &router
   <<: *member
-  volumes: ["certs:/certs:ro"]
+  volumes: ["router-certs:/certs/router:ro"]
   environment:
     STOCKADE_JOIN: n1:8403,n2:8403,n3:8403
     STOCKADE_HTTP: 0.0.0.0:8400
@@ -55,15 +56,16 @@ x-router: &router
 services:
   certs:
     <<: *stockade
-    command: [certs, create, /data, "*=n1,n2,n3,n4,n5", --router, "router=r1,r2", --router, prometheus]
+    command: [certs, create, /certs, "*=n1,n2,n3,n4,n5", --router, "router=r1,r2", --router, prometheus]
     healthcheck: {disable: true}
-    volumes: ["certs:/data"]
+    # A new volume gets the owner of its mount point, so the image has these directories.
+    volumes: ["certs:/certs", "node-certs:/certs/nodes", "router-certs:/certs/router", "prometheus-certs:/certs/prometheus"]
 
-  n1: {<<: *node, command: [node, --id, n1], volumes: ["n1:/data", "certs:/certs:ro"]}
-  n2: {<<: *node, command: [node, --id, n2], volumes: ["n2:/data", "certs:/certs:ro"]}
-  n3: {<<: *node, command: [node, --id, n3], volumes: ["n3:/data", "certs:/certs:ro"]}
-  n4: {<<: *node, command: [node, --id, n4], volumes: ["n4:/data", "certs:/certs:ro"], scale: 0}
-  n5: {<<: *node, command: [node, --id, n5], volumes: ["n5:/data", "certs:/certs:ro"], scale: 0}
+  n1: {<<: *node, command: [node, --id, n1], volumes: ["n1:/data", "node-certs:/certs/nodes:ro"]}
+  n2: {<<: *node, command: [node, --id, n2], volumes: ["n2:/data", "node-certs:/certs/nodes:ro"]}
+  n3: {<<: *node, command: [node, --id, n3], volumes: ["n3:/data", "node-certs:/certs/nodes:ro"]}
+  n4: {<<: *node, command: [node, --id, n4], volumes: ["n4:/data", "node-certs:/certs/nodes:ro"], scale: 0}
+  n5: {<<: *node, command: [node, --id, n5], volumes: ["n5:/data", "node-certs:/certs/nodes:ro"], scale: 0}
   r1: {<<: *router, command: [router, --id, r1], ports: ["127.0.0.1:8400:8400", "127.0.0.1:8401:8401"]}
   r2: {<<: *router, command: [router, --id, r2], ports: ["127.0.0.1:8410:8400", "127.0.0.1:8411:8401"]}
 
@@ -76,7 +78,7 @@ services:
     volumes:
       - ../prometheus/rules.yml:/etc/prometheus/rules.yml:ro
       - ../prometheus/alerts.yml:/etc/prometheus/alerts.yml:ro
-      - certs:/etc/prometheus/certs:ro
+      - prometheus-certs:/etc/prometheus/certs:ro
     configs:
       - {source: prometheus, target: /etc/prometheus/prometheus.yml}
     ports: ["127.0.0.1:9090:9090"]
@@ -99,7 +101,7 @@ configs:
       scrape_configs:
         - job_name: stockade
           scheme: https
-          tls_config: {ca_file: certs/prometheus/ca.crt, cert_file: certs/prometheus/tls.crt, key_file: certs/prometheus/tls.key}
+          tls_config: {ca_file: certs/ca.crt, cert_file: certs/tls.crt, key_file: certs/tls.key}
           static_configs: [{targets: ["n1:8401", "n2:8401", "n3:8401", "r1:8401", "r2:8401"], labels: {cluster: shop}}]
 
-volumes: {certs: {}, n1: {}, n2: {}, n3: {}, n4: {}, n5: {}}
+volumes: {certs: {}, node-certs: {}, router-certs: {}, prometheus-certs: {}, n1: {}, n2: {}, n3: {}, n4: {}, n5: {}}

@@ -82,8 +82,14 @@ up() {
 sed -e "s|image: stockade\$|image: $image|" -e 's/"127.0.0.1:/&1/g' compose.yml >"$dir/compose.yml"
 up certs n1 n2 n3 r1 r2
 
-podman cp "${project}_r1_1:/certs/." "$dir/certs"
-export STOCKADE_CERTS="$dir/certs/router"
+for volume in node-certs router-certs prometheus-certs; do
+  path=$(podman volume inspect --format '{{.Mountpoint}}' "${project}_$volume")
+  [ "$(stat -c %u "$path" "$path/tls.key" | sort -u)" = 65532 ] || fail "user 65532 does not own the volume $volume"
+  [ ! -e "$path/ca.key" ] || fail "the volume $volume has the CA's key"
+done
+
+podman cp "${project}_r1_1:/certs/router/." "$dir/certs"
+export STOCKADE_CERTS="$dir/certs"
 for ops in 18401 18411; do
   soon "the router at $ops does not get ready" "$stockade" health --ops-url https://127.0.0.1:$ops
 done

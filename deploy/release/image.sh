@@ -14,6 +14,7 @@ trap 'rm -rf "$work"' EXIT
 # The release's files take the place of the Containerfile's build stage.
 context=$work/context
 mkdir -p "$context/out/data" "$context/out/licenses"
+mkdir -p "$context/out/certs/nodes" "$context/out/certs/router" "$context/out/certs/prometheus"
 sed -e '/^FROM scratch/,$!d' -e '/^HEALTHCHECK/d' -e 's/--from=build //' ../container/Containerfile >"$context/Containerfile"
 
 image=localhost/stockade:$version

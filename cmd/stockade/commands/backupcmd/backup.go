@@ -244,6 +244,9 @@ func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (sa
 	progressBar := cli.NewProgressReader(cmd, download)
 	defer progressBar.Clear()
 	if b.destination == "-" {
+		if err := cli.MakeOutputPrivate(cmd.OutOrStdout()); err != nil {
+			return savedBackup{}, fmt.Errorf("the backup was not saved, because %w", err)
+		}
 		// This failure is not a downloadError, because another node cannot continue a partly written stream.
 		if _, err := io.Copy(cmd.OutOrStdout(), progressBar); err != nil {
 			return savedBackup{}, errors.New("the backup is incomplete and cannot be restored: " + err.Error())

@@ -47,10 +47,8 @@ func registerAndPrintSecret(cmd *cobra.Command, request admin.Request, token cre
 			return fmt.Errorf("nothing was changed, because the output is not writable (%w): redirect the output to a file that you own", err)
 		}
 	}
-	if file := regularFileOf(cmd.OutOrStdout()); file != nil {
-		if err := file.Chmod(0o600); err != nil {
-			return fmt.Errorf("nothing was changed, because the output file cannot be made private (%w): redirect the output to a file that you own", err)
-		}
+	if err := cli.MakeOutputPrivate(cmd.OutOrStdout()); err != nil {
+		return fmt.Errorf("nothing was changed, because %w", err)
 	}
 	// Standard error is often a log, so it gets the secret only on a terminal, or if the caller could not replace it.
 	mayReveal := isOnlyCredential || cli.IsTerminal(cmd.ErrOrStderr())
@@ -101,16 +99,6 @@ func becomesOnlyCredential(cmd *cobra.Command, client *admin.Client, changed *ap
 	return access.TokenName(own) == changed.Name, err
 }
 
-// regularFileOf returns out if it is a regular file, as after a shell redirection. Otherwise, it returns nil.
-func regularFileOf(out io.Writer) *os.File {
-	if file, isFile := out.(*os.File); isFile {
-		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			return file
-		}
-	}
-	return nil
-}
-
 // isNullDevice reports whether out is /dev/null. Go also opens that device in place of a closed standard output.
 func isNullDevice(out io.Writer) bool {
 	file, isFile := out.(*os.File)
@@ -143,7 +131,7 @@ func printSecret(cmd *cobra.Command, body []byte, token createdToken) error {
 		return err
 	}
 	// A network file system may report a full disk only at the fsync. Some file systems support no fsync.
-	if file := regularFileOf(cmd.OutOrStdout()); file != nil {
+	if file := cli.RegularFileOf(cmd.OutOrStdout()); file != nil {
 		if err := file.Sync(); !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, syscall.EINVAL) {
 			return err
 		}
