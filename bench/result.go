@@ -31,6 +31,23 @@ type Result struct {
 	Crowd *CrowdResult `json:"crowd,omitempty"`
 }
 
+// HasOnlyFailures reports whether the run has requests, and all of them failed. A sold-out response is not a failure.
+func (r *Result) HasOnlyFailures() bool {
+	hasFailure := false
+	for _, operation := range r.Operations {
+		for _, o := range operation.Outcomes {
+			if o.Count == 0 {
+				continue
+			}
+			if o.Outcome == Accepted.String() || o.Outcome == SoldOut.String() {
+				return false
+			}
+			hasFailure = true
+		}
+	}
+	return hasFailure
+}
+
 // Settings are the settings of the run, including chosen defaults.
 type Settings struct {
 	Workload           string   `json:"workload"`

@@ -107,17 +107,14 @@ func expectWarnings(t *testing.T, got clitest.Result, texts ...string) {
 	}
 }
 
-func TestRenewalOfNothingWarns(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "certs")
-	for _, isNew := range []bool{true, false} {
-		got := runCLI(t, "certs", "create", dir)
-		expectWarnings(t, got, "nothing was renewed")
-		if strings.Contains(got.Stderr, "Created a new CA") != isNew {
-			t.Errorf("standard error is %q, want a notice of a new CA: %v", got.Stderr, isNew)
+func TestRenewalOfNothingFails(t *testing.T) {
+	for _, dir := range []string{filepath.Join(t.TempDir(), "cetrs"), t.TempDir(), createCertsWithout(t, "a", "b")} {
+		before := readTree(t, filepath.Dir(dir))
+		runCLI(t, "certs", "create", dir).ExpectCodeAndStderr(t, exitUsage, "nothing was renewed")
+		if !maps.Equal(readTree(t, filepath.Dir(dir)), before) {
+			t.Errorf("the renewal has changed files in %s, want no change", dir)
 		}
 	}
-	expectWarnings(t, runCLI(t, "certs", "create", dir, "a=10.0.0.1"))
-	expectWarnings(t, runCLI(t, "certs", "create", dir))
 }
 
 func TestOnlyANewCAIsAnnounced(t *testing.T) {
@@ -141,11 +138,16 @@ func TestRenewalAcceptsReformattedCAFile(t *testing.T) {
 	expectWarnings(t, runCLI(t, "certs", "create", dir))
 }
 
-func TestDroppedAddressesWarn(t *testing.T) {
+func TestDroppedAddressNeedsAllow(t *testing.T) {
 	dir := createCertsWithout(t)
 	expectWarnings(t, runCLI(t, "certs", "create", dir, "a=10.0.0.1,A.shop.example,old.example"))
-	expectWarnings(t, runCLI(t, "certs", "create", dir, "a=*.shop.example"), "of a no longer covers 10.0.0.1", "of a no longer covers old.example")
-	expectWarnings(t, runCLI(t, "certs", "create", dir, "--router", "b=10.0.0.2"), "no longer covers b.node.stockade")
+	before := readTree(t, dir)
+	runCLI(t, "certs", "create", dir, "b", "a=*.shop.example").ExpectCodeAndStderr(t, exitUsage, "of a would no longer cover old.example, 10.0.0.1:")
+	runCLI(t, "certs", "create", dir, "--router", "b=10.0.0.2").ExpectCodeAndStderr(t, exitUsage, "b.node.stockade", "--allow dropped-address")
+	if !maps.Equal(readTree(t, dir), before) {
+		t.Error("a rejected command has changed files, want no change")
+	}
+	expectWarnings(t, runCLI(t, "certs", "create", dir, "a=*.shop.example", "--allow", "dropped-address"))
 	for range 2 { // Compose repeats this command at every start.
 		expectWarnings(t, runCLI(t, "certs", "create", dir, "*=n1,*.stockade.stockade", "--router", "router=r1,r2"))
 	}

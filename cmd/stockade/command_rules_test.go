@@ -17,7 +17,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
@@ -177,7 +176,7 @@ func (c *walkedCommand) runUntilFirstWrite(t *testing.T, onTerminal bool, giveAd
 // checkTarget checks that an address from the environment is shown on a terminal before the first change, at the cost
 // of no request, and in no other case.
 func (c *walkedCommand) checkTarget(t *testing.T) {
-	if c.Flag("ops-url") == nil {
+	if c.Flag("ops-url") == nil || c.Name() == "bench" { // TestBenchRejectsInheritedAddress covers that command.
 		return
 	}
 	inVariable := func(url string) []string {
@@ -226,14 +225,14 @@ func parseOnly(t *testing.T, args ...string) (cmd *cobra.Command, complaints str
 	root.SetArgs(args)
 	root.SetOut(&output)
 	root.SetErr(&output)
-	cmd, err := root.ExecuteContextC(cli.WithCommandLine(t.Context(), args))
+	cmd, err := root.ExecuteContextC(t.Context())
 	if err != nil {
 		fmt.Fprintln(&output, err)
 	}
 	return cmd, output.String()
 }
 
-// checkValues checks that an empty flag and 1M as a duration fail or warn, and that leading zeros are decimal.
+// checkValues checks that an empty flag and 1M as a duration fail, and that leading zeros are decimal.
 func (c *walkedCommand) checkValues(t *testing.T) {
 	parse := func(flag, value string) (*cobra.Command, string) {
 		return parseOnly(t, append(slices.Clone(c.words), "--"+flag+"="+value)...)
@@ -242,9 +241,9 @@ func (c *walkedCommand) checkValues(t *testing.T) {
 		if f.Value.Type() == "bool" {
 			return
 		}
-		isReset := c.isDocumentedReset(f)
-		if _, complaints := parse(f.Name, ""); strings.Contains(complaints, "--"+f.Name) == isReset {
-			t.Errorf("an empty --%s printed %q, want a warning or an error: %v", f.Name, complaints, !isReset)
+		mayBeEmpty := c.mayBeEmpty(f)
+		if complaints := c.passEmpty(t, f); strings.Contains(complaints, "--"+f.Name) == mayBeEmpty {
+			t.Errorf("an empty --%s printed %q, want an error: %v", f.Name, complaints, !mayBeEmpty)
 		}
 		switch {
 		case strings.Contains(f.Value.Type(), "int"):
@@ -255,31 +254,47 @@ func (c *walkedCommand) checkValues(t *testing.T) {
 			}
 		case f.Value.Type() == "duration":
 			if _, complaints := parse(f.Name, "1M"); !strings.Contains(complaints, "1M") {
-				t.Errorf("--%s 1M printed %q, want a warning or an error", f.Name, complaints)
+				t.Errorf("--%s 1M printed %q, want an error", f.Name, complaints)
 			}
 		case f.Value.Type() == "string" && strings.Contains(f.Usage, "duration"):
-			c.expectMinutesWarning(t, append(slices.Clone(c.args), "--"+f.Name))
+			c.expectMonthsRejected(t, append(slices.Clone(c.args), "--"+f.Name))
 		}
 	})
 	if strings.HasSuffix(c.Use, "SPAN") {
-		c.expectMinutesWarning(t, c.args[:len(c.args)-1])
+		c.expectMonthsRejected(t, c.args[:len(c.args)-1])
 	}
 }
 
-// isDocumentedReset reports whether the help or the manual gives a meaning to an empty value of a flag.
-func (c *walkedCommand) isDocumentedReset(f *pflag.Flag) bool {
+// passEmpty returns the complaints about an empty flag. A node and a router check their flags only when they load their settings.
+func (c *walkedCommand) passEmpty(t *testing.T, f *pflag.Flag) (complaints string) {
+	t.Helper()
+	args := append(slices.Clone(c.words), "--"+f.Name+"=")
+	if c.Name() == "node" || c.Name() == "router" { // Both then exit, because they have no data directory and no cluster.
+		return regexp.MustCompile(`\S+ is empty|setting \S+ is ""[^:]*`).FindString(runCLI(t, args...).Stderr)
+	}
+	_, complaints = parseOnly(t, args...)
+	return complaints
+}
+
+// mayBeEmpty reports whether a flag is a documented reset, a credential or free text.
+func (c *walkedCommand) mayBeEmpty(f *pflag.Flag) bool {
+	isFreeText := c.words[0] == "sku" && (f.Name == "reference" || f.Name == "reason")
+	hasOwnObjection := c.CommandPath() == "stockade token change" && f.Name == "sku-prefix"
+	if isFreeText || hasOwnObjection || f.Name == "token" || f.Name == "certs" {
+		return true
+	}
 	_, isPolicyField := policy.ByName[strings.ReplaceAll(f.Name, "-", "_")]
 	isPolicyText := f.Value.Type() == "string" && (isPolicyField || f.Name == "metadata" || f.Name == "components")
 	return c.resetsPolicy && isPolicyText || f.Name == "zone"
 }
 
-// expectMinutesWarning runs the command with a duration after args, and checks that only 1M causes a warning.
-func (c *walkedCommand) expectMinutesWarning(t *testing.T, args []string) {
+// expectMonthsRejected runs the command with a duration after args, and checks that only 1M is a usage error.
+func (c *walkedCommand) expectMonthsRejected(t *testing.T, args []string) {
 	t.Helper()
-	for duration, wantWarnings := range map[string]int{"1M": 1, "1m": 0} {
+	for duration, want := range map[string]bool{"1M": true, "1m": false} {
 		got := runCLI(t, slices.Concat(c.words, args, []string{duration, "--ops-url", c.node.URL})...)
-		if strings.Count(got.Stderr, "M means minutes") != wantWarnings {
-			t.Errorf("%v %s printed %q, want %d warnings about minutes", args, duration, got.Stderr, wantWarnings)
+		if isRejected := got.ExitCode == exitUsage && strings.Contains(got.Stderr, "months or minutes"); isRejected != want {
+			t.Errorf("%v %s returned %+v, want a usage error about months: %v", args, duration, got, want)
 		}
 	}
 }

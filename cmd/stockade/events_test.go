@@ -76,12 +76,11 @@ func TestMistypedDestination(t *testing.T) {
 			t.Errorf("--to %q printed %q, want an error about the URL without the password", to, got)
 		}
 	}
-	for _, name := range []string{"", "events.jsonl", "out/12:00.jsonl", "./a:b@c", "/var/a:b@c", "C:/events.jsonl"} {
+	for _, name := range []string{"events.jsonl", "out/12:00.jsonl", "./a:b@c", "/var/a:b@c", "C:/events.jsonl"} {
 		// The command checks --state next, so this error shows that it took the name for a file.
 		got := runCLI(t, "events", "--to", name, "--state", "unused")
-		isWarned := strings.Contains(got.Stderr, "--to is empty")
-		if got.ExitCode != exitUsage || !strings.Contains(got.Stderr, "not allowed for other destinations") || isWarned != (name == "") {
-			t.Errorf("--to %q returned %+v, want the error about --state, and a warning only for an empty name", name, got)
+		if got.ExitCode != exitUsage || !strings.Contains(got.Stderr, "not allowed for other destinations") {
+			t.Errorf("--to %q returned %+v, want the error about --state", name, got)
 		}
 	}
 }

@@ -66,12 +66,15 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	cmd, err := root.ExecuteContextC(cli.WithCommandLine(ctx, args))
+	cmd, err := root.ExecuteContextC(ctx)
 	err = cli.FlushWarnings(cmd, err)
 	if err == nil {
 		return exitOK
 	}
 	code, advice := exitError, ""
+	if slip, isSlip := errors.AsType[settings.SlipError](err); isSlip {
+		err = cli.UsageErrorf(cmd, "%v", slip)
+	}
 	var usage *cli.UsageError
 	if errors.As(err, &usage) {
 		code, advice = exitUsage, "\nTry: "+usage.Command+" --help"

@@ -116,10 +116,7 @@ func TestTokens(t *testing.T) {
 	if list := token("list").Stdout; !strings.Contains(list, "shop") || !strings.Contains(list, "mug*") || strings.Contains(list, strings.TrimSpace(shop)) {
 		t.Errorf("token list printed %s, want the token shop with its new prefix and without its secret", list)
 	}
-	widened := runCLI(t, "token", "change", "shop", "--sku-prefix", "", "--ops-url", "http://"+router.Ops)
-	if widened.ExitCode != exitOK || !strings.Contains(widened.Stderr, "--sku-prefix is empty") {
-		t.Errorf("removing the prefix returned %+v, want success and a warning", widened)
-	}
+	token("change", "shop", "--sku-prefix", "", "--allow", "all-skus")
 	renewed := token("change", "shop", "--new-secret", "--yes").Stdout
 	wantStatus(dev.HTTP, renewed, http.StatusOK)
 	wantStatus(router.HTTP, shop, http.StatusUnauthorized)

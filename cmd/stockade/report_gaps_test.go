@@ -28,17 +28,17 @@ func TestReportsWarnAfterRestore(t *testing.T) {
 	if r := runCLI(t, "sku", "history", "shirt"); !strings.Contains(r.Stdout, warning) {
 		t.Errorf("sku history printed %q, want a warning", r.Stdout)
 	}
-	for _, skuFlag := range []string{"--sku=", "--sku=shirt"} {
+	for _, flag := range []string{"--since=24h", "--sku=shirt"} {
 		file := filepath.Join(t.TempDir(), "sales.xlsx")
-		if r := runCLI(t, "report", "sales", file, skuFlag); r.ExitCode != exitOK || !strings.Contains(r.Stderr, warning) {
-			t.Errorf("with %s, the export exited with %d and printed %q, want success and a warning", skuFlag, r.ExitCode, r.Stderr)
+		if r := runCLI(t, "report", "sales", file, flag); r.ExitCode != exitOK || !strings.Contains(r.Stderr, warning) {
+			t.Errorf("with %s, the export exited with %d and printed %q, want success and a warning", flag, r.ExitCode, r.Stderr)
 		}
 		book, err := excelize.OpenFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if cell, err := book.GetCellValue(book.GetSheetName(0), "A2"); !strings.Contains(cell, warning) {
-			t.Errorf("with %s, the row after the headings has %q (error %v), want a warning", skuFlag, cell, err)
+			t.Errorf("with %s, the row after the headings has %q (error %v), want a warning", flag, cell, err)
 		}
 	}
 }

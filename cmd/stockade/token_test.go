@@ -62,8 +62,4 @@ func TestInvalidTokenFile(t *testing.T) {
 			t.Errorf("the error %q contains the secret", got.Stderr)
 		}
 	}
-	got := runCLI(t, "token", "create", "shop", "--role", "sell", "--from-file", "")
-	if got.ExitCode != exitError || !strings.Contains(got.Stderr, "pass the path of a file") {
-		t.Errorf("an empty --from-file returned %+v, want an error that asks for a path", got)
-	}
 }

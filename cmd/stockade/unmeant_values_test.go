@@ -1,12 +1,12 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,89 +15,105 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-func TestEmptySelectorFailsWithIrreversibleChange(t *testing.T) {
+// newUntouchedNode returns the URL of a node that must get no request.
+func newUntouchedNode(t *testing.T) string {
+	t.Helper()
 	node := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("the command sent %s %s, want no request", r.Method, r.URL)
 	}))
-	defer node.Close()
-	for _, change := range []string{"--delete", "--sold-before=now", "--sold-before=2026-11-27T18:00:00Z"} {
-		for _, selectors := range [][]string{
-			{"--prefix", "", "--filter", "paused"},
-			{"--search", " ", "--filter", "paused"},
-			{"--filter", "", "--prefix", "TEE-"},
-		} {
-			got := runCLI(t, append([]string{"sku", "bulk", change, "--yes", "--ops-url", node.URL}, selectors...)...)
-			got.ExpectCodeAndStderr(t, exitUsage, selectors[0]+" is empty")
-		}
-	}
+	t.Cleanup(node.Close)
+	return node.URL
 }
 
-func TestEmptyFlagStillWorks(t *testing.T) {
-	node := httptest.NewServer(http.HandlerFunc(acceptEveryRequest))
-	defer node.Close()
+func TestEmptyFlagSendsNothing(t *testing.T) {
+	url := newUntouchedNode(t)
 	for _, command := range []string{
-		"sku bulk --filter paused --resume --delete=false --prefix=",
+		"sku bulk --filter paused --resume --prefix=",
+		"sku bulk --filter paused --delete --yes --search=\u00a0",
+		"sku put mug --on-hand 5 --sale-starts-at=",
 		"sku restock mug 5 --json --idempotency-key=",
+		"token create shop --role staff --sku-prefix=",
 		"token change shop --sku-prefix=",
 	} {
-		got := runCLI(t, strings.Fields(command+" --ops-url "+node.URL)...)
-		if got.ExitCode != exitOK || strings.Count(got.Stderr, " is empty.") != 1 {
-			t.Errorf("%s returned %+v, want success and one warning", command, got)
-		}
+		runCLI(t, strings.Split(command+" --ops-url "+url, " ")...).ExpectCodeAndStderr(t, exitUsage, " is empty")
 	}
 }
 
-// TestWarningKeepsStandardErrorParsable checks the two formats in which programs read standard error.
-func TestWarningKeepsStandardErrorParsable(t *testing.T) {
-	node := httptest.NewServer(http.NotFoundHandler())
-	defer node.Close()
-	got := runCLI(t, "sku", "list", "--prefix=", "--json", "--ops-url", node.URL)
-	if !json.Valid([]byte(got.Stderr)) || !strings.Contains(got.Stderr, "--prefix is empty") {
-		t.Errorf("a failure with --json printed %q, want one problem document with the warning", got.Stderr)
-	}
-	// The node fails after it has loaded its settings, because it has no data directory.
-	got = runCLI(t, clitest.WithFreePortFlags("node", "--log-format", "json", "--otlp=", "--returns-for", "3M")...)
-	warnings := 0
-	for line := range strings.Lines(got.Stderr) {
-		var record struct{ Level string }
-		if err := json.Unmarshal([]byte(line), &record); err != nil {
-			t.Errorf("the node logged %q, want JSON", line)
-		}
-		if record.Level == "WARN" {
-			warnings++
-		}
-	}
-	if warnings != 2 {
-		t.Errorf("the node logged %q, want two warnings", got.Stderr)
-	}
-}
-
-func TestUnmeantSettingWarns(t *testing.T) {
+func TestUnmeantSettingIsRejected(t *testing.T) {
 	for line, want := range map[string]string{
-		"returns-for: 3M":       "M means minutes",
-		"returns-for: 1.5 M":    "M means minutes",
+		"returns-for: 3M":       "months or minutes",
+		"returns-for: 1.5 M":    "months or minutes",
 		"event-history-age: 1d": "",
 		"returns-for: 3m":       "",
 		"returns-for: 3 MIN":    "",
 		"retention: 1H30M":      "",
 		"timer-slack: 1MS":      "",
 		"zone: 3M":              "",
-		"shards: 010":           "octal notation of 8",
+		"shards: 010":           "octal number",
 		"shards: 04":            "",
 		`shards: "010"`:         "",
 		"id: 010":               "",
 	} {
 		got := runCLI(t, "config", "print", "--config", testfile.Write(t, "node.yaml", line))
-		if got.ExitCode != exitOK || !strings.Contains(got.Stderr, want) || (got.Stderr == "") != (want == "") {
-			t.Errorf("%s returned %d and printed %q, want success and %q", line, got.ExitCode, got.Stderr, want)
+		if want == "" {
+			got.ExpectCodeAndStderr(t, exitOK)
+		} else {
+			got.ExpectCodeAndStderr(t, exitUsage, want)
 		}
 	}
 	t.Setenv("STOCKADE_ZONE", "") // The chart passes an empty zone.
+	runCLI(t, "config", "print").ExpectCodeAndStderr(t, exitOK)
 	t.Setenv("STOCKADE_RETURNS_FOR", "3M")
-	runCLI(t, "config", "print", "--returns-for", "90d").ExpectCodeAndStderr(t, exitOK)
-	if got := runCLI(t, "config", "print"); !strings.Contains(got.Stderr, "returns-for (environment STOCKADE_RETURNS_FOR)") {
-		t.Errorf("3M in the environment printed %q, want a warning that names the variable", got.Stderr)
+	runCLI(t, "config", "print").ExpectCodeAndStderr(t, exitUsage, "environment STOCKADE_RETURNS_FOR")
+}
+
+// TestSlipKeepsNoServerDown restarts a node, and starts a router, with settings that the previous release accepted.
+func TestSlipKeepsNoServerDown(t *testing.T) {
+	file := testfile.Write(t, "node.yaml", "returns-for: 3M\nshards: 010\ntimer-slack: 0.01M")
+	node := clitest.WithFreePortFlags("node", "--data-dir", t.TempDir(), "--id", "a", "--initial-cluster", "a=127.0.0.1:1")
+	runCLI(t, append(node, "--otlp=")...).ExpectCodeAndStderr(t, exitUsage, "--otlp is empty")
+	runCLI(t, append(node, "--config", file)...).ExpectCodeAndStderr(t, exitUsage, "returns-for")
+	startCLI(t, append(node, "--shards", "8")...).stop(t, exitOK)
+
+	slips := []string{"--config", file, "--otlp=", "--log-format", "json"}
+	restarted := startCLI(t, slices.Concat(node, slips)...)
+	router := startCLI(t, append([]string{"router", "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--initial-cluster", "a=" + restarted.addrs.Peer}, slips...)...)
+	for log, want := range map[string]int{restarted.stderr.String(): 4, router.stderr.String(): 2} {
+		if got := strings.Count(log, `"msg":"ignoring a setting`); got != want {
+			t.Errorf("the log has %d ignored settings, want %d: %s", got, want, log)
+		}
 	}
+	t.Setenv("STOCKADE_CONFIG", file) // The node's slips must not block an emergency stop.
+	runCLI(t, "cluster", "stop-sales", "--ops-url", "http://"+restarted.addrs.Ops).ExpectCodeAndStderr(t, exitOK)
+}
+
+func TestConfigFlagConflictsWithInheritedAddress(t *testing.T) {
+	staging := httptest.NewServer(http.HandlerFunc(acceptEveryRequest))
+	defer staging.Close()
+	production := newUntouchedNode(t)
+	for _, line := range []string{"ops-url: " + staging.URL, "ops: " + staging.Listener.Addr().String()} {
+		stop := []string{"cluster", "stop-sales", "--config", testfile.Write(t, "staging.yaml", line)}
+		t.Setenv("STOCKADE_OPS_URL", production)
+		runCLI(t, stop...).ExpectCodeAndStderr(t, exitUsage, "staging.yaml", "STOCKADE_OPS_URL")
+		runCLI(t, append(stop, "--ops-url", staging.URL)...).ExpectCodeAndStderr(t, exitOK)
+		t.Setenv("STOCKADE_OPS_URL", staging.URL+"/,"+production)
+		runCLI(t, stop...).ExpectCodeAndStderr(t, exitOK)
+	}
+	runCLI(t, "cluster", "stop-sales", "--config", testfile.Write(t, "log.yaml", "log-level: warn")).ExpectCodeAndStderr(t, exitOK)
+}
+
+func TestBenchRejectsInheritedAddress(t *testing.T) {
+	production := newUntouchedNode(t)
+	t.Setenv("STOCKADE_CONFIG", testfile.Write(t, "cli.yaml", "ops-url: "+production))
+	runCLI(t, "bench").ExpectCodeAndStderr(t, exitUsage, "STOCKADE_CONFIG", "--ops-url")
+	t.Setenv("STOCKADE_OPS_URL", production)
+	runCLI(t, "bench").ExpectCodeAndStderr(t, exitUsage, "STOCKADE_OPS_URL", "--ops-url")
+}
+
+func TestBenchFailsIfAllRequestsFail(t *testing.T) {
+	url := "--ops-url=http://" + startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1")...).addrs.Ops
+	runCLI(t, "cluster", "stop-sales", url).ExpectCodeAndStderr(t, exitOK)
+	runCLI(t, "bench", url, "--connections", "1", "--duration", "500ms", "--warmup", "0s").ExpectCodeAndStderr(t, exitError, "all requests failed")
 }
 
 func TestConfigPrintHidesCollectorCredentials(t *testing.T) {
@@ -166,9 +182,10 @@ func TestConfigurationFromPipe(t *testing.T) {
 	defer reader.Close()
 	fmt.Fprintln(writer, "shards: 5")
 	writer.Close()
-	// The warning reads the file first, for the format of the log.
-	got := runCLI(t, "config", "print", "--otlp=", "--config", fmt.Sprintf("/dev/fd/%d", reader.Fd()))
-	if !strings.Contains(got.Stdout, "\nshards: 5\n") {
-		t.Errorf("config print returned %+v, want the setting from the pipe", got)
+	// On a terminal, the search for an inherited target reads the file first.
+	var stdout strings.Builder
+	run(t.Context(), []string{"config", "print", "--config", fmt.Sprintf("/dev/fd/%d", reader.Fd())}, &stdout, terminalOutput{new(clitest.SyncBuffer)})
+	if !strings.Contains(stdout.String(), "\nshards: 5\n") {
+		t.Errorf("config print printed %q, want the setting from the pipe", &stdout)
 	}
 }

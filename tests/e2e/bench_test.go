@@ -32,7 +32,6 @@ var documentedAdminURL = regexp.MustCompile(`--ops-url[ =]\S+`)
 // verification detects errors.
 func TestBench(t *testing.T) {
 	node := proctest.StartCluster(t)[0]
-	t.Setenv("STOCKADE_OPS_URL", "http://"+node.Ops)
 	runs := []string{
 		"bench zipf --skus 20", "bench carts --rate 100", "bench opening --rate 200", "bench mix --rate 50 --arrivals constant",
 		"bench restock --rate 200", "bench batch --batch 20", "bench hot --client", "bench hot --keyed=false",
@@ -41,7 +40,7 @@ func TestBench(t *testing.T) {
 	for _, page := range []string{"README.md", "docs/operations/load-testing.md"} {
 		for _, m := range documentedBenchCommand.FindAllStringSubmatch(testfile.Read(t, "../../"+page), -1) {
 			if !strings.HasPrefix(m[1], "bench check") { // TestBenchReports covers "bench check".
-				runs = append(runs, documentedAdminURL.ReplaceAllString(m[1], "--ops-url http://"+node.Ops))
+				runs = append(runs, documentedAdminURL.ReplaceAllString(m[1], ""))
 			}
 		}
 	}
@@ -50,7 +49,7 @@ func TestBench(t *testing.T) {
 	}
 	t.Chdir(t.TempDir()) // The commands write files.
 	for _, line := range runs {
-		r := proctest.RunCommand(t, append(strings.Fields(line), "--warmup", "100ms", "--duration", "500ms", "--json")...)
+		r := proctest.RunCommand(t, append(strings.Fields(line), "--ops-url", "http://"+node.Ops, "--warmup", "100ms", "--duration", "500ms", "--json")...)
 		var result bench.Result
 		if err := json.Unmarshal([]byte(r.Stdout), &result); err != nil || r.ExitCode != clitest.ExitOK {
 			t.Errorf("%s: exit code %d, %v: %s%s", line, r.ExitCode, err, r.Stderr, r.Stdout)

@@ -59,7 +59,7 @@ func TestCertificateSlipsUnderLoad(t *testing.T) {
 			t.Errorf("doctor printed %s, want n2 to have kept its certificate", report)
 		}
 
-		if moved := proctest.RunCommand(t, "certs", "create", dir, "n2=stock.example.com"); moved.ExitCode != clitest.ExitOK {
+		if moved := proctest.RunCommand(t, "certs", "create", dir, "n2=stock.example.com", "--allow", "dropped-address"); moved.ExitCode != clitest.ExitOK {
 			t.Fatalf("reissuing the certificate of n2 returned %+v, want success", moved)
 		}
 		awaitLogLine(t, nodes[1], "the certificate does not cover an advertised address")

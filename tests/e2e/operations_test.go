@@ -179,7 +179,7 @@ func (o *operator) runLine(line string) {
 }
 
 // slipWarning matches the warnings about a value that was probably not meant, a kept file and an old backup.
-var slipWarning = regexp.MustCompile(`Warning: .*(is empty|means minutes|octal notation|kept-|hours ago).*`)
+var slipWarning = regexp.MustCompile(`Warning: .*(ignoring a setting|kept-|hours ago).*`)
 
 // expectNoSlipWarning checks that no guard against slips has objected to a correct procedure.
 func (o *operator) expectNoSlipWarning(source, output string) {

@@ -26,7 +26,7 @@ func (*allowFlag) Type() string { return "codes" }
 // Set implements pflag.Value. It accepts the codes of other commands too, so that a script can pass one list to all of them.
 func (f *allowFlag) Set(list string) error {
 	for code := range strings.SplitSeq(list, ",") {
-		if code != api.AllowNone && !slices.Contains(api.ObjectionCodes(), code) {
+		if code != api.AllowNone && !slices.Contains(api.ObjectionCodes(), code) && !slices.Contains(f.known, code) {
 			return fmt.Errorf("%q is not the code of an objection: choose from %s", code, strings.Join(f.known, ", "))
 		}
 		f.codes = append(f.codes, code)
@@ -48,4 +48,9 @@ func Allowed(cmd *cobra.Command) string {
 		return flag.Value.String()
 	}
 	return ""
+}
+
+// IsAllowed reports whether --allow has the code of an objection that the command itself raises.
+func IsAllowed(cmd *cobra.Command, code string) bool {
+	return slices.Contains(strings.Split(Allowed(cmd), ","), code)
 }

@@ -110,7 +110,7 @@ func PromptForPhrase(cmd *cobra.Command, w io.Writer, phrase string) bool {
 
 // ShowTargetCluster prints which cluster a command changes.
 func ShowTargetCluster(cmd *cobra.Command, w io.Writer) {
-	ShowInheritedTarget(cmd)
+	showInheritedTarget(cmd)
 	fmt.Fprintf(w, "This command changes %s.\n", describeCluster(cmd))
 }
 

@@ -2,77 +2,49 @@ package cli
 
 import (
 	"regexp"
-	"strings"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"stockade/cmd/stockade/settings"
 )
 
 // This file handles the values of flags that are valid, but that the user probably did not mean.
 
-const (
-	// emptyResetsAnnotation marks a flag whose empty value is a documented reset.
-	emptyResetsAnnotation = "stockade_empty_resets"
-	// selectorAnnotation lists the flags with which a flag must not be empty.
-	selectorAnnotation = "stockade_selector"
-)
+// mayBeEmptyAnnotation marks a flag whose empty value is meant.
+const mayBeEmptyAnnotation = "stockade_may_be_empty"
 
-// MarkEmptyAsReset declares that an empty value of each flag in flags is a documented reset, and needs no warning.
+// settingsThatMayBeEmpty have an empty value that removes a stored zone, or an inherited credential.
+var settingsThatMayBeEmpty = []string{"zone", "token", "certs"}
+
+// MarkEmptyAsReset declares that an empty value of each flag in flags is a documented reset.
 func MarkEmptyAsReset(flags *pflag.FlagSet) {
 	flags.VisitAll(func(f *pflag.Flag) {
-		_ = flags.SetAnnotation(f.Name, emptyResetsAnnotation, []string{"true"}) // The flag exists.
+		_ = flags.SetAnnotation(f.Name, mayBeEmptyAnnotation, []string{"true"}) // The flag exists.
 	})
 }
 
-// MarkSelectors declares flags that narrow a selection, so that an empty value selects more. An empty value then fails
-// in combination with any of the irreversible flags.
-func MarkSelectors(cmd *cobra.Command, selectors []string, irreversible ...string) {
-	for _, name := range selectors {
-		_ = cmd.Flags().SetAnnotation(name, selectorAnnotation, irreversible) // This fails only for a missing flag.
+// AcceptEmpty declares flags that may be empty, such as free text.
+func AcceptEmpty(cmd *cobra.Command, names ...string) {
+	for _, name := range names {
+		_ = cmd.Flags().SetAnnotation(name, mayBeEmptyAnnotation, []string{"true"}) // The flag exists.
 	}
 }
 
-// checkFlagValues checks each flag as it was written. It parses the command line again, because a parsed value no
-// longer shows the spelling of a duration, or an empty item of a list.
-func checkFlagValues(cmd *cobra.Command, commandLine []string) error {
-	if cmd.DisableFlagParsing { // Shell completion passes an incomplete command line.
-		return nil
-	}
-	flags := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
-	flags.AddFlagSet(cmd.Flags())
-	var rejection error
-	// The command line has already been parsed without an error.
-	_ = flags.ParseAll(commandLine, func(f *pflag.Flag, text string) error {
-		rejection = checkFlagValue(cmd, f, text)
-		return rejection
-	})
-	return rejection
-}
-
-func checkFlagValue(cmd *cobra.Command, f *pflag.Flag, text string) error {
-	for _, name := range f.Annotations[selectorAnnotation] {
-		if other := cmd.Flag(name); other.Value.String() != other.DefValue && strings.TrimSpace(text) == "" {
-			return UsageErrorf(cmd, "nothing was changed, because --%s is empty and --%s cannot be undone: "+
-				"set a value, or remove --%[1]s", f.Name, name)
+// findEmptyFlags returns a usage error for each flag that is empty or has an empty item, as after an unset shell variable.
+func findEmptyFlags(cmd *cobra.Command) (slips []error) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if f.Annotations[mayBeEmptyAnnotation] != nil || slices.Contains(settingsThatMayBeEmpty, f.Name) {
+			return
 		}
-	}
-	if text == "" && f.Annotations[emptyResetsAnnotation] == nil {
-		Warn(cmd, "--%s is empty. If its value comes from a shell variable, check that the variable is set.", f.Name)
-	}
-	if _, isDuration := f.Value.(*settings.DurationFlag); isDuration {
-		WarnIfMinutes(cmd, "--"+f.Name, text)
-	}
-	return nil
-}
-
-// WarnIfMinutes warns if a duration such as 1M looks like a number of months. name is the flag or argument. A
-// settings.DurationFlag that is registered as a flag needs no call.
-func WarnIfMinutes(cmd *cobra.Command, name, duration string) {
-	if warning := settings.MinutesWarning(name, duration); warning != "" {
-		Warn(cmd, "%s", warning)
-	}
+		items := []string{f.Value.String()}
+		if list, isList := f.Value.(pflag.SliceValue); isList {
+			items = list.GetSlice()
+		}
+		if len(items) == 0 || slices.Contains(items, "") {
+			slips = append(slips, UsageErrorf(cmd, "--%s is empty, perhaps because a shell variable is not set: pass a value, or omit the flag", f.Name))
+		}
+	})
+	return slips
 }
 
 // UseDecimalIntegers makes the integer flags of cmd and of all its subcommands read 010 as ten. By default, pflag reads

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -100,11 +101,12 @@ func AddPeriodFlags(cmd *cobra.Command, defaultSince string) func() (map[string]
 		for _, name := range []string{"since", "until"} {
 			text := cmd.Flag(name).Value.String()
 			var ago settings.DurationFlag
-			switch {
+			switch err := ago.Set(text); {
 			case text == "":
-			case ago.Set(text) == nil:
-				WarnIfMinutes(cmd, "--"+name, text)
+			case err == nil:
 				agoByName[name] = time.Duration(ago)
+			case errors.Is(err, settings.ErrMonths):
+				return nil, UsageErrorf(cmd, "invalid value %q for --%s: %v", text, name, err)
 			case new(api.Time).UnmarshalText([]byte(text)) == nil:
 				query[name] = text
 			default:

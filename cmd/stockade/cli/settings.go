@@ -21,17 +21,33 @@ Run "stockade config print --origins" to see the source of each setting.`
 func AddSettingFlags(cmd *cobra.Command, s settings.Scope) {
 	settings.AddFlags(cmd, s)
 	MarkFlagsDestructive(cmd, "insecure", "accept-plain")
-	// An empty zone removes a node's stored zone. The error means that the scope has no such setting.
-	_ = cmd.Flags().SetAnnotation("zone", emptyResetsAnnotation, []string{"true"})
 }
 
-// LoadSettings loads the settings of a scope from all sources, and warns of values that are probably not meant.
-func LoadSettings(cmd *cobra.Command, s settings.Scope) (settings.Values, error) {
-	loaded, err := settings.Load(cmd.Flags(), s)
-	for _, warning := range loaded.Warnings() {
-		Warn(cmd, "%s", warning)
+// serverAnnotation marks a command that runs a node or a router, whose slips ServerSettingsLoader handles.
+const serverAnnotation = "stockade_server"
+
+// ServerSettingsLoader gives a node or a router its flags, and returns the function that loads its settings. If mustStart
+// returns true, that function logs each slip instead of failing. Otherwise, a restart after an upgrade could keep a whole
+// cluster down.
+func ServerSettingsLoader(cmd *cobra.Command, s settings.Scope, mustStart func(settings.Values) bool) func() (settings.Values, error) {
+	AddSettingFlags(cmd, s)
+	if cmd.Annotations == nil {
+		cmd.Annotations = make(map[string]string)
 	}
-	return loaded, err
+	cmd.Annotations[serverAnnotation] = "true"
+	return func() (settings.Values, error) {
+		loaded, slips, err := settings.LoadWithoutSlips(cmd.Flags(), s)
+		if err != nil {
+			return nil, err
+		}
+		for _, slip := range append(findEmptyFlags(cmd), slips...) {
+			if !mustStart(loaded) {
+				return nil, slip
+			}
+			Warn(cmd, "ignoring a setting: %v", slip)
+		}
+		return loaded, nil
+	}
 }
 
 // WithSettings adds the setting flags of a scope to cmd. When the command runs, it loads the settings from all
@@ -39,7 +55,7 @@ func LoadSettings(cmd *cobra.Command, s settings.Scope) (settings.Values, error)
 func WithSettings(cmd *cobra.Command, s settings.Scope, run func(*cobra.Command, settings.Values) error) *cobra.Command {
 	AddSettingFlags(cmd, s)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		loaded, err := LoadSettings(cmd, s)
+		loaded, err := settings.Load(cmd.Flags(), s)
 		if err != nil {
 			return err
 		}

@@ -35,9 +35,8 @@ func watchInheritedTarget(cmd *cobra.Command) {
 	cmd.SetContext(ctx)
 }
 
-// ShowInheritedTarget shows on a terminal the address that the environment has given, unless it is already shown. Only
-// a command that changes the cluster without an admin.Client needs to call it.
-func ShowInheritedTarget(cmd *cobra.Command) {
+// showInheritedTarget shows on a terminal the address that the environment has given, unless it is already shown.
+func showInheritedTarget(cmd *cobra.Command) {
 	if show, ok := cmd.Context().Value(showTargetKey{}).(func()); ok {
 		show()
 	}

@@ -57,6 +57,16 @@ func RunNode(ctx context.Context, load SettingsLoader, version string, log io.Wr
 	return err
 }
 
+// HasData reports whether a node has started before with its data directory. It also returns true if the directory is
+// unreadable, because the node then reports that error.
+func HasData(s settings.Values) bool {
+	if s.Text("data-dir") == "" {
+		return false
+	}
+	_, exists, err := clusterconfig.Inspect(s.Text("data-dir"))
+	return exists || err != nil
+}
+
 // OpenNode validates a node's settings and opens its ports. The caller starts the node with Service.StartNode.
 func (p *Process) OpenNode(ctx context.Context, s settings.Values) (*Service, error) {
 	if s.Text("data-dir") == "" {

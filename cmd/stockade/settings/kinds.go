@@ -31,7 +31,6 @@ type Kind struct {
 	allowedValues []string
 	// True if the text is kept as written, even if YAML would parse it as a number.
 	keepRawYAMLText bool
-	isDuration      bool
 	// validate returns an error for an invalid text. The message completes a sentence, as in "must be an integer".
 	validate func(text string) error
 }
@@ -95,8 +94,11 @@ func durationKind(low, high time.Duration) Kind {
 			example = longer
 		}
 	}
-	return Kind{Placeholder: "SPAN", isDuration: true, validate: func(text string) error {
+	return Kind{Placeholder: "SPAN", validate: func(text string) error {
 		d, err := parseDuration(text)
+		if errors.Is(err, ErrMonths) {
+			return err
+		}
 		if err != nil || d < low || d > high {
 			return fmt.Errorf("must be a duration from %s to %s, such as %s", formatDuration(low), formatDuration(high), example)
 		}
@@ -123,6 +125,9 @@ var errInvalidDuration = errors.New("must be a duration such as 30s, 15 minutes 
 func parseDuration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
+	}
+	if monthsPattern.MatchString(text) {
+		return 0, ErrMonths
 	}
 	sum, rest := 0.0, strings.ToLower(text)
 	for strings.TrimSpace(rest) != "" {

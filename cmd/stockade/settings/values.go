@@ -24,8 +24,6 @@ type Value struct {
 	// YAMLNormalizedText is the value as YAML parses it, if that differs from Text. A data directory of format 3 can store
 	// the node's ID in that form, for example "8" for the ID 010.
 	YAMLNormalizedText string
-
-	warning string // Set if the value is probably not meant.
 }
 
 // Values holds the validated settings of a command by name. It must not be modified after loading.

@@ -42,7 +42,6 @@ you must pass --yes to shorten the window.`,
 		if err := span.Set(args[1]); err != nil {
 			return admin.Request{}, cli.UsageErrorf(cmd, "invalid value %q for SPAN: %v", args[1], err)
 		}
-		cli.WarnIfMinutes(cmd, "SPAN", args[1])
 		body := api.ReturnsForRequest{Seconds: int64(time.Duration(span) / time.Second)}
 		return admin.Request{Method: http.MethodPut, Path: "/v1/cluster/returns-for", Query: map[string]string{"dry_run": dryRun}, Body: body}, nil
 	}

@@ -125,8 +125,8 @@ func newCertsCreateCommand() *cobra.Command {
 creates a CA and a gossip key. Otherwise, DIR must contain the CA's key, ca.key.
 
 NODE is the node's --id. ADDRESS is a host name or IP address that clients use to
-reach the node. The addresses replace those of an existing certificate, and the
-command warns of each address that it drops.
+reach the node. The addresses replace those of an existing certificate. The
+command fails if it would drop an address, unless you pass --allow dropped-address.
 
 To renew a certificate for the same addresses, pass the name without addresses. To
 renew all certificates in DIR, pass no names. When you remove a member permanently,
@@ -157,6 +157,7 @@ cannot distinguish one node from another.`,
 	}
 	cmd.Flags().StringArrayVar(&routers, "router", nil, "create a certificate for a router, given as `NAME=ADDRESS,...` (repeatable)")
 	cmd.Flags().IntVar(&days, "days", 365, "number of days that the certificates are valid")
+	cli.AddAllowFlag(cmd, objectionDroppedAddress)
 	return cmd
 }
 

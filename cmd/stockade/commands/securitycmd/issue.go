@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,10 +21,13 @@ import (
 	"stockade/shard/cluster/gossip"
 )
 
+// objectionDroppedAddress is the objection to a certificate that lacks an address of the one that it replaces.
+const objectionDroppedAddress = "dropped-address"
+
 // createCertsAndGossipKeys creates or renews the members' certificates in dir, and writes the gossip keys next to each
 // one. Without members, it renews all certificates. It returns the directories to copy to the members' machines.
 func createCertsAndGossipKeys(cmd *cobra.Command, dir string, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
-	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) { // The lock needs the directory.
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && len(members) > 0 { // The lock needs the directory.
 		if err := atomicfile.MakeDir(filepath.Clean(dir)); err != nil {
 			return nil, err
 		}
@@ -35,7 +39,10 @@ func createCertsAndGossipKeys(cmd *cobra.Command, dir string, members []certs.Me
 	defer unlock()
 	a, err := certs.OpenAuthority(dir)
 	if errors.Is(err, certs.ErrNoAuthority) {
-		a, err = createAuthority(dir, members, cmd.ErrOrStderr())
+		if len(members) == 0 {
+			return nil, nothingToRenewError(cmd, dir)
+		}
+		a, err = createAuthority(dir, cmd.ErrOrStderr())
 	}
 	if err != nil {
 		return nil, err
@@ -44,36 +51,59 @@ func createCertsAndGossipKeys(cmd *cobra.Command, dir string, members []certs.Me
 	if err != nil {
 		return nil, err
 	}
+	if len(members)+len(existing) == 0 {
+		return nil, nothingToRenewError(cmd, dir)
+	}
+	if err := checkDroppedAddresses(cmd, a, members); err != nil {
+		return nil, err
+	}
 	keys, err := openGossipKeys(dir, existing)
 	if err != nil {
 		return nil, err
 	}
-	warnings := cmd.ErrOrStderr()
-	dirs, err = issueCerts(a, members, validFor, warnings)
+	dirs, err = issueCerts(a, members, validFor)
 	if err != nil {
 		return nil, err
 	}
-	if len(dirs) == 0 {
-		fmt.Fprintf(warnings, "Warning: nothing was renewed, because %s has no certificate of a node or a router. "+
-			"To renew certificates, check the path and the machine. For a new cluster, pass the names of its nodes.\n", dir)
-	}
 	for _, memberDir := range dirs {
-		if err := writeMemberGossipKeys(memberDir, keys, warnings); err != nil {
+		if err := writeMemberGossipKeys(memberDir, keys, cmd.ErrOrStderr()); err != nil {
 			return dirs, err
 		}
 	}
 	return dirs, nil
 }
 
-// createAuthority creates the first CA in dir. It says so, because a renewal with a mistyped path would look the same. A
-// script that names members may be setting up a cluster, and gets no notice.
-func createAuthority(dir string, members []certs.Member, notices io.Writer) (*certs.Authority, error) {
+func nothingToRenewError(cmd *cobra.Command, dir string) error {
+	return cli.UsageErrorf(cmd, "nothing was renewed, because %s has no certificate of a node or a router: "+
+		"check the path and the machine, or pass the names of a new cluster's nodes", dir)
+}
+
+// checkDroppedAddresses returns an error if a member's new certificate would lack an address of its current one.
+func checkDroppedAddresses(cmd *cobra.Command, a *certs.Authority, members []certs.Member) error {
+	if cli.IsAllowed(cmd, objectionDroppedAddress) {
+		return nil
+	}
+	for _, m := range members {
+		if len(m.Addresses) == 0 { // A renewal keeps the addresses.
+			continue
+		}
+		if dropped := a.DroppedAddresses(m); len(dropped) > 0 {
+			return cli.UsageErrorf(cmd, "nothing was changed, because the certificate of %s would no longer cover %s: pass all of its addresses, or add --allow %s",
+				m.Name, strings.Join(dropped, ", "), objectionDroppedAddress)
+		}
+	}
+	return nil
+}
+
+// createAuthority creates the first CA in dir. It says so on a terminal, because the path may be mistyped. A script may be
+// setting up a cluster, and gets no notice.
+func createAuthority(dir string, notices io.Writer) (*certs.Authority, error) {
 	fullPath, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
 	}
 	a, err := certs.CreateAuthority(dir)
-	if err == nil && (len(members) == 0 || cli.IsTerminal(notices)) {
+	if err == nil && cli.IsTerminal(notices) {
 		fmt.Fprintf(notices, "Created a new CA in %s. An existing cluster does not trust its certificates.\n", fullPath)
 	}
 	return a, err
@@ -81,7 +111,7 @@ func createAuthority(dir string, members []certs.Member, notices io.Writer) (*ce
 
 // issueCerts issues a certificate for each member and returns the members' directories. A member without addresses
 // gets its existing certificate renewed for the same addresses. Without members, all certificates are renewed.
-func issueCerts(a *certs.Authority, members []certs.Member, validFor time.Duration, warnings io.Writer) (dirs []string, err error) {
+func issueCerts(a *certs.Authority, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
 	existing, err := a.MemberDirs()
 	if err != nil {
 		return nil, err
@@ -104,26 +134,13 @@ func issueCerts(a *certs.Authority, members []certs.Member, validFor time.Durati
 		if isRenewal(m) {
 			err = a.Reissue(a.MemberDir(m), validFor)
 		} else {
-			err = issueForAddresses(a, m, validFor, warnings)
+			_, err = a.Issue(m, validFor)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	return dirs, nil
-}
-
-// issueForAddresses issues a member's certificate, and warns of each address that only the previous one covered.
-func issueForAddresses(a *certs.Authority, m certs.Member, validFor time.Duration, warnings io.Writer) error {
-	dropped := a.DroppedAddresses(m)
-	if _, err := a.Issue(m, validFor); err != nil {
-		return err
-	}
-	for _, addr := range dropped {
-		fmt.Fprintf(warnings, "Warning: the certificate of %s no longer covers %s. If that address is still in use, "+
-			"repeat the command with all addresses before you distribute the files.\n", m.Name, addr)
-	}
-	return nil
 }
 
 // openGossipKeys reads the gossip keys in the CA's directory. It creates the first key only if no member has one,

@@ -22,6 +22,9 @@ import (
 
 const tokensPath = "/v1/cluster/tokens"
 
+// objectionAllSKUs is the objection to removing a token's SKU prefix.
+const objectionAllSKUs = "all-skus"
+
 // NewTokenCommand returns the "stockade token" command with its subcommands.
 func NewTokenCommand() *cobra.Command {
 	group := &cobra.Command{
@@ -167,7 +170,8 @@ func newTokenChangeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "change NAME", Short: "Change a token's settings or replace its secret", Args: cobra.ExactArgs(1),
 		Long: `Change a token's role, SKU prefix, rate limit or expiration. Settings that you omit
-keep their current values.
+keep their current values. To remove the SKU prefix, pass --sku-prefix "" and
+--allow all-skus.
 
 With --new-secret, the command prints a new token. The old token stops working
 immediately. Redirect the output only to a new file, because the shell empties the
@@ -179,6 +183,9 @@ file before the command can read a token from it.`,
 	cli.MarkFlagsDestructive(cmd, "new-secret")
 	cli.MarkDestructive(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("sku-prefix") && want.SKUPrefix == "" && !cli.IsAllowed(cmd, objectionAllSKUs) {
+			return cli.UsageErrorf(cmd, "--sku-prefix is empty, which would give the token access to all SKUs: pass a prefix, or add --allow %s", objectionAllSKUs)
+		}
 		current, err := findToken(cmd, args[0])
 		if err != nil {
 			return err
@@ -195,7 +202,9 @@ file before the command can read a token from it.`,
 		}
 		return putToken(cmd, args[0], want, *newSecret, nil)
 	}
-	return withTokenFlags(cmd, &want)
+	cli.AddAllowFlag(cmd, objectionAllSKUs)
+	cli.AcceptEmpty(withTokenFlags(cmd, &want), "sku-prefix")
+	return cmd
 }
 
 func findToken(cmd *cobra.Command, name string) (*api.Token, error) {

@@ -104,9 +104,10 @@ type runServerFunc func(ctx context.Context, load server.SettingsLoader, version
 // asServerCommand makes cmd run a node or a router. It passes run a loader instead of loaded settings, so that the
 // server can reload them.
 func asServerCommand(cmd *cobra.Command, s settings.Scope, run runServerFunc) *cobra.Command {
-	cli.AddSettingFlags(cmd, s)
+	load := cli.ServerSettingsLoader(cmd, s, func(loaded settings.Values) bool {
+		return s == settings.ForRouter || server.HasData(loaded)
+	})
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		load := func() (settings.Values, error) { return cli.LoadSettings(cmd, s) }
 		return run(cmd.Context(), load, cmd.Root().Version, cmd.ErrOrStderr())
 	}
 	return cmd

@@ -96,7 +96,7 @@ func newSKUBulkCommand() *cobra.Command {
 	cli.AddAllowFlag(cmd, append([]string{api.ObjectionInterruptedDraw, api.ObjectionSoldUnits, api.ObjectionMayBeCounted}, policyObjections...)...)
 	cli.MarkFlagsDestructive(cli.MarkDestructive(cmd), "all", "pause", "sold-before", "allow-negative", "delete")
 	cli.AddIdempotencyKeyFlag(cmd, &key)
-	cli.MarkSelectors(cmd, []string{"prefix", "search", "filter"}, "delete", "sold-before")
+	cli.AcceptEmpty(cmd, "reference")
 	policy := newPolicyFlags(cmd)
 	cli.MarkEmptyAsReset(policy.FlagSet)
 	for _, perSKUFlag := range []string{"components", "metadata", "if-match"} {
@@ -115,6 +115,11 @@ func newSKUBulkCommand() *cobra.Command {
 			body.Paused = pause
 		}
 		selector := selection()
+		for name, text := range selector {
+			if text != "" && strings.TrimSpace(text) == "" {
+				return cli.UsageErrorf(cmd, "--%s is empty except for spaces, and would not narrow the selection: pass a value, or omit the flag", name)
+			}
+		}
 		body.Prefix = selector["prefix"]
 		body.Search = selector["search"]
 		body.Filter = selector["filter"]
