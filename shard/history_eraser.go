@@ -51,10 +51,12 @@ func (e *historyEraser) run(ctx context.Context) bool {
 	erasures := r.events.Erasures.List()
 	if forgotten := erasures.ForgottenThrough; forgotten > e.erasedThrough.Load() {
 		// The replica is new, or was down while the other replicas applied and forgot an erasure.
-		if r.history.DiscardThrough(ctx, forgotten) != nil {
+		if r.history.DiscardThrough(ctx, forgotten) != nil { // The history logs the error.
 			return false
 		}
-		_ = e.saveProgress(forgotten) // After a failure, the next start discards the same events again.
+		if err := e.saveProgress(forgotten); err != nil {
+			r.log.Warn("cannot save the progress of erasing buyer IDs, so the next start repeats the work; check the disk", "error", err)
+		}
 	}
 	// The schedule depends only on the age of the erasures, so that a restart cannot postpone it.
 	now, _ := r.logTime.clock.Reading() // Without a leader, the reading can only be late.

@@ -3,12 +3,15 @@ package shard
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/platform"
 	"stockade/internal/testutil/memnet"
 	"stockade/internal/testutil/simtime"
 	"stockade/shard/storage/wal"
@@ -68,6 +71,17 @@ func TestCloseReportsHungDisk(t *testing.T) {
 	})
 }
 
+// isDirLocked reports whether a node has the lock of a data directory.
+func isDirLocked(t *testing.T, dir string) bool {
+	t.Helper()
+	file, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR, 0)
+	must(t, err)
+	defer file.Close()
+	isFree, err := platform.TryLock(file)
+	must(t, err)
+	return !isFree
+}
+
 // TestCloseReportsHungLog closes a node whose replicas stop in time, while a write to their log never returns.
 func TestCloseReportsHungLog(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
@@ -88,8 +102,14 @@ func TestCloseReportsHungLog(t *testing.T) {
 			t.Fatalf("Close returned %v, want wal.ErrHung", err)
 		}
 		assertContains(t, err.Error(), "the write-ahead log did not close")
+		if !isDirLocked(t, n.cfg.DataDir) {
+			t.Error("the data directory is unlocked while a write is pending, want it locked")
+		}
 		c.disks["n1"].StallSyncs(false)
 		<-time.After(time.Second) // The log closes in the background.
+		if isDirLocked(t, n.cfg.DataDir) {
+			t.Error("the data directory is locked after the write has ended, want it unlocked")
+		}
 	})
 }
 

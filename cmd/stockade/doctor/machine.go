@@ -124,6 +124,9 @@ func readTotalAndFreeMemory(cgroup string) (total, free uint64, err error) {
 		return 0, 0, err
 	}
 	limit, err := readCgroupNumber(filepath.Join(cgroup, "memory.max"))
+	if high, highErr := readCgroupNumber(filepath.Join(cgroup, "memory.high")); highErr == nil {
+		limit = min(limit, high)
+	}
 	if errors.Is(err, fs.ErrNotExist) || limit >= machine.Total {
 		return machine.Total, machine.Available, nil
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
+	"stockade/internal/platform"
 	"stockade/router/httpapi/budget"
 	"stockade/shard"
 )
@@ -31,10 +32,13 @@ const (
 	gcIntervalWhileMemoryFull = 10 * time.Second
 )
 
-// setMemoryLimit sets Go's memory limit to 90% of the memory of the container or machine. It respects a GOMEMLIMIT
-// that the user has set.
+// setMemoryLimit sets Go's memory limit to 90% of the memory of the container or machine, or of a lower memory.high.
+// It respects a GOMEMLIMIT that the user has set.
 func setMemoryLimit(log *slog.Logger) {
-	provider := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)
+	provider := func() (uint64, error) {
+		limit, err := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)()
+		return min(limit, platform.MemoryHigh()), err
+	}
 	if _, err := memlimit.Set(memlimit.WithProvider(provider)); err != nil {
 		log.Warn("cannot determine the available memory; set GOMEMLIMIT", "error", err)
 	}

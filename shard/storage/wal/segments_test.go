@@ -2,9 +2,11 @@ package wal_test
 
 import (
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -197,6 +199,8 @@ func TestFullDiskStopsTheLogOnlyWhenItNeedsASegment(t *testing.T) {
 					failures.Add(1)
 					return syscall.ENOSPC
 				}})
+				var log strings.Builder
+				cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
 				w, err := wal.Open(cfg)
 				check(t, err)
 				full.Store(true)
@@ -208,6 +212,9 @@ func TestFullDiskStopsTheLogOnlyWhenItNeedsASegment(t *testing.T) {
 				}
 				if failures.Load() != 1 {
 					t.Fatalf("%d creations failed, want 1", failures.Load())
+				}
+				if !strings.Contains(log.String(), syscall.ENOSPC.Error()) {
+					t.Errorf("the log has %q, want the error of the creation", &log)
 				}
 				expectFullSegments(t, cfg, 1)
 				full.Store(staysFull)

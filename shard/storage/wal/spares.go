@@ -32,7 +32,11 @@ func (w *writer) prepareNextSegment() {
 	file, created := w.lastFileNumber, make(chan *segment, 1)
 	w.pendingSegment = created
 	wal.done.Go(func() {
-		s, _ := w.createSegment(file) // After a failure, awaitNewSegment tries again and reports the error.
+		s, err := w.createSegment(file)
+		if err != nil { // awaitNewSegment tries again.
+			wal.cfg.Logger.Error("cannot prepare the next segment of the write-ahead log; the node stops if the error recurs when it needs "+
+				"that segment, so check the disk", "error", err)
+		}
 		created <- s
 	})
 }

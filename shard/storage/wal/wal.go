@@ -3,6 +3,7 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -28,6 +29,8 @@ type Config struct {
 	CachedEntries          int           // number of each log's newest entries to keep in memory
 	WriteTimeout           time.Duration // The node stops if one write takes longer per fsync.
 	Files                  Files         // defaults to OS
+	// Logger receives the errors that do not stop the WAL. It may be nil.
+	Logger *slog.Logger
 	// Watcher notices if the WAL's files are removed or replaced. It may be nil.
 	Watcher *filewatch.Watcher
 	// Fatal is called once, when a write fails or times out, or when a read finds damage. It must stop all replicas,
@@ -153,6 +156,9 @@ func Open(cfg Config) (*WAL, error) {
 	if cfg.Files == nil {
 		cfg.Files = OS{}
 	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
 	if cfg.OnWrite == nil {
 		cfg.OnWrite = func(time.Duration, time.Duration) {}
 	}
@@ -258,6 +264,9 @@ func (wal *WAL) Close() error {
 	}()
 	return nil
 }
+
+// WaitForWrites returns once a closed WAL has no pending write. It never returns if a write hangs.
+func (wal *WAL) WaitForWrites() { wal.done.Wait() }
 
 func (w *writer) closeFiles() error {
 	wal := w.wal
