@@ -119,6 +119,7 @@ func TestBenchFailsIfAllRequestsFail(t *testing.T) {
 func TestConfigPrintHidesCollectorCredentials(t *testing.T) {
 	for url, want := range map[string]string{
 		"http://collector:4318":                "http://collector:4318",
+		"http://collector/otlp":                "http://collector/otlp",
 		"http://ann:opensesame@collector:4318": settings.HiddenText,
 		"http://collector:4318?key=opensesame": settings.HiddenText,
 	} {
@@ -131,8 +132,8 @@ func TestConfigPrintHidesCollectorCredentials(t *testing.T) {
 	if want := fmt.Sprintf("ops-url: %q\n", settings.HiddenText); !strings.Contains(got.Stdout, want) {
 		t.Errorf("config print printed %s, want %s", got.Stdout, want)
 	}
-	got = runCLI(t, "config", "print", "--otlp", "http://ann:opensesame@collector:4318/v1/traces")
-	if !strings.Contains(got.Stderr, "without a path") || strings.Contains(got.Stderr, "opensesame") {
+	got = runCLI(t, "config", "print", "--otlp", "grpc://ann:opensesame@collector:4317")
+	if !strings.Contains(got.Stderr, "http or https URL") || strings.Contains(got.Stderr, "opensesame") {
 		t.Errorf("for an invalid URL, config print returned %+v, want an error without the password", got)
 	}
 }

@@ -1,58 +1,47 @@
 package trace
 
 import (
-	"bytes"
 	"context"
-	"fmt"
-	"io"
+	"errors"
 	"log/slog"
-	"net/http"
-	"strings"
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
-	commonpb "go.opentelemetry.io/proto/slim/otlp/common/v1"
 	resourcepb "go.opentelemetry.io/proto/slim/otlp/resource/v1"
 	tracepb "go.opentelemetry.io/proto/slim/otlp/trace/v1"
-	"google.golang.org/protobuf/proto"
-
-	"stockade/internal/keepalive"
 )
 
 const (
 	// batchInterval is how long spans are collected before they are exported in one request.
 	batchInterval = time.Second
-	// sendTimeout limits one export request.
-	sendTimeout = 5 * time.Second
+	// maxRetryDelay limits the pause before a retry, unless the receiver asks for a longer one.
+	maxRetryDelay = 30 * time.Second
 	// maxQueuedSpans limits the spans that wait to be exported, which take about 200 bytes each. Further spans are
 	// dropped. The limit is needed because clients decide how many requests are sampled.
 	maxQueuedSpans = 16_384
 )
 
-// httpClient does not follow redirects. Following one would turn the POST into a GET without spans, for which a
-// receiver might return 200.
-var httpClient = &http.Client{
-	Transport:     keepalive.NewTransport(sendTimeout, keepalive.Timeout),
-	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-}
-
 // Exporter sends spans to an OTLP receiver. It runs no goroutine while no spans are queued. All methods are safe
 // for concurrent use. A nil Exporter is valid and traces nothing.
 type Exporter struct {
-	url      string
+	receiver *receiver
 	resource *resourcepb.Resource
 	log      *slog.Logger
 
 	mu      sync.Mutex
 	queued  []*tracepb.Span
 	dropped int
+	timer   *time.Timer // It starts the next export, and is nil if none is scheduled.
 
-	sendMu           sync.Mutex // serializes export requests
-	lastExportFailed bool       // The last export failed. Guarded by sendMu.
+	sendMu           sync.Mutex    // It serializes export requests, and guards the following fields.
+	lastExportFailed bool          // The last export failed.
+	backoff          time.Duration // The pause before the last retry, or 0 if the last export needed none.
 }
 
-// New returns an exporter for the OTLP/HTTP receiver with the given base URL. It returns nil if url is empty. The
-// arguments instance and version identify this process in the exported spans.
+// New returns an exporter for the OTLP/HTTP receiver with the given base URL, which must be valid. It returns nil if url is
+// empty. The arguments instance and version identify this process in the exported spans.
 func New(url, instance, version string, log *slog.Logger) *Exporter {
 	if url == "" {
 		return nil
@@ -62,7 +51,7 @@ func New(url, instance, version string, log *slog.Logger) *Exporter {
 	process.SetString("service.instance.id", instance)
 	process.SetString("service.version", version)
 	return &Exporter{
-		url:      strings.TrimSuffix(url, "/") + "/v1/traces",
+		receiver: newReceiver(url),
 		resource: &resourcepb.Resource{Attributes: process.data.Attributes},
 		log:      log,
 	}
@@ -77,61 +66,74 @@ func (e *Exporter) enqueue(s *tracepb.Span) {
 		return
 	}
 	e.queued = append(e.queued, s)
-	if len(e.queued) == 1 {
-		time.AfterFunc(batchInterval, func() { e.Flush(context.Background()) })
+	if e.timer == nil {
+		e.scheduleExport(batchInterval)
 	}
 }
 
-// Flush exports the queued spans. The request is canceled when ctx ends or after sendTimeout.
-func (e *Exporter) Flush(ctx context.Context) {
-	if e == nil {
-		return
+// scheduleExport replaces any scheduled export with one after the delay. The caller holds mu.
+func (e *Exporter) scheduleExport(delay time.Duration) {
+	if e.timer != nil {
+		e.timer.Stop()
 	}
+	e.timer = time.AfterFunc(delay, func() { e.export(context.Background(), true) })
+}
+
+// Flush exports the queued spans at once and without a retry, as a stopping process must. The request is canceled when
+// ctx ends or after sendTimeout.
+func (e *Exporter) Flush(ctx context.Context) {
+	if e != nil {
+		e.export(ctx, false)
+	}
+}
+
+// export sends the queued spans, and schedules the next export if spans are left.
+func (e *Exporter) export(ctx context.Context, mayRetry bool) {
 	e.sendMu.Lock()
 	defer e.sendMu.Unlock()
 	e.mu.Lock()
 	spans, dropped := e.queued, e.dropped
 	e.queued, e.dropped = nil, 0
 	e.mu.Unlock()
-	if len(spans) == 0 {
+
+	var err error
+	if len(spans) > 0 {
+		err = e.receiver.send(ctx, e.resource, spans)
+		e.logOutcome(err, dropped)
+	}
+
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if temporary, ok := errors.AsType[*temporaryError](err); ok && mayRetry {
+		e.requeue(spans)
+		e.backoff = min(max(2*e.backoff, batchInterval), maxRetryDelay)
+		jitter := rand.N(e.backoff / 2) // All processes would otherwise retry together.
+		e.scheduleExport(max(e.backoff+jitter, temporary.retryAfter))
 		return
 	}
-	err := e.send(ctx, spans)
-	if err != nil && !e.lastExportFailed {
-		e.log.Warn("cannot export traces; dropping them until the receiver is available (check --otlp)", "error", err)
+	e.backoff = 0
+	if len(e.queued) > 0 {
+		e.scheduleExport(batchInterval)
+	} else if e.timer != nil {
+		e.timer.Stop()
+		e.timer = nil
 	}
-	if dropped > 0 {
+}
+
+// requeue puts spans in front of the queue, and drops the newest ones if it overflows. The caller holds mu.
+func (e *Exporter) requeue(spans []*tracepb.Span) {
+	kept := min(len(e.queued), maxQueuedSpans-len(spans))
+	e.dropped += len(e.queued) - kept
+	e.queued = slices.Concat(spans, e.queued[:kept])
+}
+
+// logOutcome logs the first of consecutive failures, and the number of spans that did not fit into the queue.
+func (e *Exporter) logOutcome(err error, dropped int) {
+	if err != nil && !e.lastExportFailed {
+		e.log.Warn("cannot export traces; spans may be lost until the receiver accepts them (check --otlp)", "error", err)
+	}
+	if dropped > 0 && !e.lastExportFailed {
 		e.log.Warn("dropping spans because too many requests are sampled; lower the sampling rate in your clients", "spans_lost", dropped)
 	}
 	e.lastExportFailed = err != nil
-}
-
-func (e *Exporter) send(ctx context.Context, spans []*tracepb.Span) error {
-	body, err := proto.Marshal(&tracepb.TracesData{ResourceSpans: []*tracepb.ResourceSpans{{
-		Resource: e.resource, ScopeSpans: []*tracepb.ScopeSpans{{Scope: &commonpb.InstrumentationScope{Name: "stockade"}, Spans: spans}},
-	}}})
-	if err != nil {
-		return fmt.Errorf("encode %d spans: %w", len(spans), err)
-	}
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
-	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, e.url, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	r.Header.Set("Content-Type", "application/x-protobuf")
-	response, err := httpClient.Do(r)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = response.Body.Close() }()
-	// Drain the body, so that the connection can be reused.
-	_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 1<<16))
-	if to := response.Header.Get("Location"); response.StatusCode/100 == 3 && to != "" {
-		return fmt.Errorf("%s returned %s, a redirect to %s", e.url, response.Status, to)
-	}
-	if response.StatusCode/100 != 2 {
-		return fmt.Errorf("%s returned %s", e.url, response.Status)
-	}
-	return nil
 }

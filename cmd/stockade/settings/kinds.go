@@ -41,6 +41,7 @@ var (
 	errInvalidMembers       = errors.New("must be a list of ID=HOST:PORT with unique IDs and addresses, such as a=10.0.0.1:8402,b=10.0.0.2:8402")
 	errInvalidNetworks      = errors.New("must be a list of networks in CIDR notation, such as 10.0.0.0/8,fd00::/8")
 	errInvalidSeeds         = fmt.Errorf(`must be "none" or a list of SKU=UNITS with unique SKUs and 0 to %d units each`, allocator.MaxQuantity)
+	errInvalidReceiverURL   = errors.New("must be one http or https URL, such as http://127.0.0.1:4318")
 	errInvalidURL           = errors.New("must be an http or https URL without a path, such as http://127.0.0.1:8401")
 )
 
@@ -280,23 +281,31 @@ func parseNetworks(text string) ([]netip.Prefix, error) {
 
 func checkURLs(text string) error {
 	for item := range strings.SplitSeq(text, ",") {
-		u, err := url.Parse(strings.TrimSpace(item))
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "" {
+		if u := parseHTTPURL(item); u == nil || strings.Trim(u.Path, "/") != "" {
 			return errInvalidURL
 		}
 	}
 	return nil
 }
 
-// checkOptionalURL accepts a single URL or an empty text.
+// checkOptionalURL accepts an empty text, or a single URL that may have a path.
 func checkOptionalURL(text string) error {
 	if text == "" {
 		return nil
 	}
-	if strings.Contains(text, ",") {
-		return errInvalidURL
+	if parseHTTPURL(text) == nil || strings.Contains(text, ",") {
+		return errInvalidReceiverURL
 	}
-	return checkURLs(text)
+	return nil
+}
+
+// parseHTTPURL returns nil unless text is an http or https URL.
+func parseHTTPURL(text string) *url.URL {
+	u, err := url.Parse(strings.TrimSpace(text))
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return nil
+	}
+	return u
 }
 
 // parseMembers parses a comma-separated list of ID=ADDR pairs. An empty text is an empty list.
