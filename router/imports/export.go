@@ -119,13 +119,17 @@ func ExportValues(s *api.SKU, exportedAt api.Time, zone *time.Location) []any {
 	return row
 }
 
-// dateLikePattern matches names that a spreadsheet might read as a date in some language, such as MAR-1.
-var dateLikePattern = regexp.MustCompile(`^\pL{3,9}[-. /]?\d{1,4}$`)
+// convertiblePattern matches the text that a spreadsheet might convert, in some language.
+var convertiblePattern = regexp.MustCompile(strings.Join([]string{
+	`^\PL`, // A formula or a number, such as .50, (10) or $5. A formula can also follow white space.
+	`^\pL{3,12}[-./, ]*\d{1,4}(?:[-./,: ]+\d{1,4})*(?: ?(?i:am|pm))?$`, // A date such as MAR-1 or JAN-01-23, or an amount such as USD 5.
+	`^(?i:true|false|wahr|falsch|vrai|faux|verdadero|verdadeiro|falso|vero|waar|onwaar)$`,
+}, "|"))
 
 // protectFromSpreadsheet returns a cell that a spreadsheet application displays unchanged. It wraps text in ="…" if
-// the application might otherwise treat it as a formula, a date or a number.
+// the application might otherwise treat it as a formula, a date, a number or a truth value.
 func protectFromSpreadsheet(text string) string {
-	if strings.ContainsAny(text[:min(1, len(text))], "=+-@'0123456789") || dateLikePattern.MatchString(text) {
+	if convertiblePattern.MatchString(text) {
 		return `="` + strings.ReplaceAll(text, `"`, `""`) + `"`
 	}
 	return text

@@ -95,3 +95,16 @@ func TestTemplate(t *testing.T) {
 		t.Errorf("the row was read as %s with errors %v, want %s", got, f.Rows[0].Errors, want)
 	}
 }
+
+func TestProtectFromSpreadsheet(t *testing.T) {
+	for want, texts := range map[bool][]string{
+		true:  {".50", "(10)", "$5", "€5", "\t=1+1", " 12", "#N/A", "１２", "JAN-01-23", "March 1, 2027", "Jan 1 2027 9:30 pm", "true", "FALSCH"},
+		false: {"", "tee-black", "Größe M", "山田", "tee-100-black", "true blue"},
+	} {
+		for _, text := range texts {
+			if got := protectFromSpreadsheet(text); (got != text) != want {
+				t.Errorf("protectFromSpreadsheet(%q) returned %q, want it wrapped: %v", text, got, want)
+			}
+		}
+	}
+}
