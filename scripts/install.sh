@@ -51,6 +51,17 @@ install_from_conda() {
     cannot_run "micromamba could not install $* from conda-forge."
 }
 
+# install_js_runtimes installs Bun and Deno from their makers' npm packages, because Debian has neither.
+install_js_runtimes() {
+  local prefix=$root/bin/js-runtimes packages='bun@1.5.0 deno@2.9.6'
+  [ "$(cat "$prefix/installed" 2>/dev/null)" != "$packages" ] || return 0
+  echo "installing $packages into $prefix"
+  # shellcheck disable=SC2086 # Each package is a word.
+  npm install --no-audit --no-fund --loglevel error --prefix "$prefix" $packages >/dev/null || cannot_run "npm could not install $packages."
+  echo "$packages" >"$prefix/installed"
+}
+
+needs_js_runtimes=false
 missing_tools=()
 missing_packages=()
 
@@ -89,6 +100,7 @@ need_tool() {
     systemd) need systemd-analyze systemd ;;
     compose) need_compose_tools ;;
     java) need_java_tools ;;
+    js-runtimes) need_tool npm && needs_js_runtimes=true ;;
     kubernetes) need_kubernetes_tools ;;
     mysql) need_mysql_tools ;;
     php) need_php_tools ;;
@@ -176,3 +188,4 @@ case ${1:-} in
     ;;
 esac
 [ ${#missing_packages[@]} = 0 ] || install_from_debian "${missing_packages[@]}"
+[ $needs_js_runtimes = false ] || install_js_runtimes

@@ -16,6 +16,11 @@ const reservation = { id: 'r-1', status: 'canceled' }
 const availability = { sku: 'demo', status: 'on_sale', available: 1 }
 const soldOut = { status: 409, code: 'insufficient-stock', kind: 'rejected', detail: 'a test' }
 
+// Deno defines some globals with getters, which cannot be mocked.
+for (const name of ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'fetch']) {
+  Object.defineProperty(globalThis, name, { value: Reflect.get(globalThis, name), writable: true, configurable: true })
+}
+
 /** Replaces the clocks, the timers and fetch. No attempt times out, and the test responds to each request. */
 class Runtime {
   /** @type {HeldRequest[]} */
