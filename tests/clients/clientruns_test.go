@@ -40,6 +40,8 @@ var clientInstallers = map[string]clientInstaller{
 	"go":         func(*proctest.ShellDir) clientRunner { return runGoClient },
 	"typescript": packagedClient(installNPM, "node run.mjs"),
 	"node-http":  packagedClient(installNPM, "node run.mjs node:http"),
+	"bun":        clientOnRuntime("bun", "run.mjs"),
+	"deno":       clientOnRuntime("deno", `run --no-lock --allow-all ${NODE_EXTRA_CA_CERTS:+--cert "$NODE_EXTRA_CA_CERTS"} run.mjs`),
 	"python":     packagedClient(installPython, "python/bin/python run.py"),
 	"asyncio":    packagedClient(installPython, "python/bin/python run.py async"),
 	"php": packagedClient("composer init --name shop/shop && composer config repositories.packagist.org false && "+
@@ -60,6 +62,13 @@ func packagedClient(install, program string) clientInstaller {
 		}
 		f.Run(install, nil)
 		return programRunner(f.Dir, program)
+	}
+}
+
+// clientOnRuntime returns the installer of the TypeScript client on Bun or Deno.
+func clientOnRuntime(runtime, arguments string) clientInstaller {
+	return func(f *proctest.ShellDir) clientRunner {
+		return packagedClient(installNPM, fmt.Sprintf("DENO_NO_UPDATE_CHECK=1 %q %s", requireRuntime(f.T, runtime), arguments))(f)
 	}
 }
 

@@ -146,10 +146,17 @@ type conformanceRun struct {
 	cases   []conformanceCase
 }
 
+// hasFault reports whether a call meets a fault. Bun and Deno skip those cases, because their fetch resends a request by
+// itself and reports broken connections differently.
+func hasFault(call conformanceCall) bool { return len(call.Nodes) > 0 || len(call.Faults) > 0 }
+
 // prepare loads the cases, creates their SKUs, and starts a proxy for each call.
 func (c *conformanceRun) prepare(client string) {
 	if err := json.Unmarshal([]byte(testfile.Read(c.t, filepath.Join(clientsDir, "conformance/cases.json"))), &c.cases); err != nil {
 		c.t.Fatal(err)
+	}
+	if client == "bun" || client == "deno" {
+		c.cases = slices.DeleteFunc(c.cases, func(testCase conformanceCase) bool { return slices.ContainsFunc(testCase.Calls, hasFault) })
 	}
 	for i := range c.cases {
 		testCase := &c.cases[i]
