@@ -216,6 +216,7 @@ func TestEditedExport(t *testing.T) {
 		check("a count without a time", "existing=count&shipped=none", edited("mug,6,9,10,0"), "invalid-request")
 		check("a policy in a count", countNow+"&shipped=none", edited("mug,6,9,10,2"), "invalid-request")
 		check("a count in a policy update", "existing=policy", edited("mug,6,9,10,2"), "invalid-request")
+		check("a renamed column", "existing=policy", strings.Replace(edited("mug,6,9,10,0"), ",on_hand,", ",counted,", 1), "invalid-request")
 		check("available units", countNow+"&shipped=none", edited("mug,3,10,10,0"), "invalid-request")
 		h.wantMugsOnHand("after the dropped edits", 10)
 

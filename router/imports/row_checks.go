@@ -88,7 +88,7 @@ func (im *Import) droppedStockEdit(row *stockfile.Row, result *api.ImportResult)
 	case result.Outcome == api.ImportCreated || im.RestockReference != "":
 		return nil
 	case hasEditedCount(row) && !im.RecordsInventoryCounts && *row.Counted != result.Before:
-		err = row.CellError("on_hand", "was edited, but this import updates only policies. Import the file as an inventory count too")
+		err = row.CountError("was edited, but this import updates only policies. Import the file as an inventory count too")
 		err.Hint = api.NewHint("existing", "policy,count")
 	case row.AvailableWasEdited && !hasEditedCount(row) && keepsStockOfExistingSKU(result) && *row.InitialOrRestockUnits != result.After:
 		err = row.CellError("available", "was edited, but an import cannot set it for an existing SKU. "+

@@ -296,8 +296,8 @@ func (r *Row) HasEmptyCount() bool {
 	return r.Counted == nil && t.countColumn() != nil && !t.allowsUncountedRows()
 }
 
-// EmptyCountError returns the error for a row for which HasEmptyCount is true. detail continues the name of the column.
-func (r *Row) EmptyCountError(detail string) api.FieldError {
+// CountError returns an error about the cell for the row's count, which must have a column.
+func (r *Row) CountError(detail string) api.FieldError {
 	return r.table.cellError(r.table.countColumn(), detail)
 }
 
