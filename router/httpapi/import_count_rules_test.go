@@ -133,6 +133,13 @@ func TestCountSubtractsForeignReservations(t *testing.T) {
 	})
 }
 
+func TestLaterSalesDoNotHideForeignReservations(t *testing.T) {
+	h := newHarness(t)
+	afterFirstSale := h.sellFourMugs()
+	h.importFile("existing=count&shipped=none&counted_at="+afterFirstSale.String(), "SKU,On hand,Committed\nmug,50,4\n")
+	h.wantMugsOnHand("after a count with 1 known and 3 foreign units", 47)
+}
+
 func TestDoubtsRejectOnlyAddedUnits(t *testing.T) {
 	const promised = "SKU,On hand,Spoken for\nmug,%\ndemo,20,0\n"
 	checkImportSteps(t, func(*harness) {}, []importStep{

@@ -9,6 +9,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/plan"
+	"stockade/router/stockfile"
 )
 
 // A count includes the sold units that are still in the warehouse. If a SKU has sales but no reported shipment, the
@@ -105,17 +106,35 @@ func (im *Import) previewShipments(shippedByRow map[int]int64) {
 
 // readUnitsToShip returns the units that the shipments of the steps would mark as shipped, by row.
 func (im *Import) readUnitsToShip(ctx context.Context) (map[int]int64, error) {
+	return im.readUnitsSoldBefore(ctx, func(_ *stockfile.Row, s *step) api.Time {
+		if s.shipment == nil || s.shipment.SoldBefore == cutoffOfNoOrders {
+			return 0
+		}
+		return s.shipment.SoldBefore
+	})
+}
+
+// readUnitsSoldBefore returns the committed units that were sold before the cutoff of each valid row, by row. It omits the
+// rows whose cutoff is 0.
+func (im *Import) readUnitsSoldBefore(ctx context.Context, cutoffOf func(*stockfile.Row, *step) api.Time) (map[int]int64, error) {
 	var rows []int
 	var skus []allocator.SKU
 	var cutoffs []allocator.Millis
-	for i := range im.steps {
-		if s := &im.steps[i]; s.err == nil && s.shipment != nil && s.shipment.SoldBefore != cutoffOfNoOrders {
+	for i, row := range im.File.Rows {
+		if im.steps[i].err != nil {
+			continue
+		}
+		if cutoff := cutoffOf(row, &im.steps[i]); cutoff != 0 {
 			rows = append(rows, i)
-			skus = append(skus, allocator.SKU(s.current.SKU))
-			cutoffs = append(cutoffs, allocator.Millis(s.shipment.SoldBefore))
+			skus = append(skus, allocator.SKU(row.SKU))
+			cutoffs = append(cutoffs, allocator.Millis(cutoff))
 		}
 	}
-	units, err := im.Router.PreviewShipments(ctx, skus, cutoffs)
+	var units []int64
+	err := router.Retry(ctx, func() (err error) {
+		units, err = im.Router.PreviewShipments(ctx, skus, cutoffs)
+		return err
+	})
 	byRow := make(map[int]int64, len(units))
 	for n := range units {
 		byRow[rows[n]] = units[n]
