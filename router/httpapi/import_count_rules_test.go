@@ -200,6 +200,9 @@ func TestCountReportsAndZeroesMissingSKUs(t *testing.T) {
 	if s := h.importFile(query+"&missing=zero", file+"erp-misisng,5,Main\n"); s.Refused != 3 {
 		t.Errorf("a count with a typo returned %+v, want the omitted SKU among 3 rejections", s)
 	}
+	if s := h.importFile(query+"&missing=zero&allow=count-creates-sku", file+"erpmissing,5,Main\n"); s.Created != 1 || s.Refused != 2 {
+		t.Errorf("a count that creates a mistyped SKU returned %+v, want the omitted SKU among 2 rejections", s)
+	}
 	wantOnHand("before the option applies", map[string]int64{"erp-missing": 5})
 
 	preview := h.importFile(query+"&missing=zero&dry_run=1", file)

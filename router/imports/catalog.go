@@ -141,16 +141,16 @@ func (im *Import) addRowsForMissingSKUs(ctx context.Context, omitted []string) e
 	return nil
 }
 
-// keepMissingSKUsIfUnclear rejects the rows that addRowsForMissingSKUs has added, if the file has a rejected row for an unknown
-// SKU. That row may mean one of the missing SKUs.
+// keepMissingSKUsIfUnclear rejects the rows that addRowsForMissingSKUs has added, if the file has a row for an unknown SKU.
+// That row may mean one of the missing SKUs, even if it is allowed to create its own.
 func (im *Import) keepMissingSKUsIfUnclear(existing map[string]*currentSKU) {
 	unclearLine := 0
 	for i, row := range im.File.Rows {
 		switch s := &im.steps[i]; {
 		case row.IsAdded() && unclearLine != 0:
 			s.err = &problems.Error{Code: problems.InvalidRequest, Detail: fmt.Sprintf("SKU %s is not set to 0, because line %d "+
-				"names no existing SKU and could mean this one. Correct or delete that line", row.SKU, unclearLine)}
-		case unclearLine == 0 && s.err != nil && row.SkipReason == "" && existing[row.SKU] == nil:
+				"names no existing SKU and could mean this one. Correct that line, or import the file again once its SKU exists", row.SKU, unclearLine)}
+		case unclearLine == 0 && row.SkipReason == "" && existing[row.SKU] == nil:
 			unclearLine = row.LineNumbers[0]
 		}
 	}
