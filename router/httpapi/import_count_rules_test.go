@@ -153,6 +153,16 @@ func TestDoubtsRejectOnlyAddedUnits(t *testing.T) {
 	})
 }
 
+func TestLowerCountWarnsAboutDoubt(t *testing.T) {
+	h := newHarness(t)
+	for range 2 { // The second count keeps the stock.
+		s := h.importFile("existing=count&counted_at="+h.moment(), "SKU,On hand,Expired\nmug,9,yes\n")
+		if s.Refused != 0 || len(s.Warnings) != 1 || s.Warnings[0].Code != api.ImportWarningPossiblyNotForSale {
+			t.Errorf("the count returned %+v, want the doubt as a warning", s)
+		}
+	}
+}
+
 func TestInvalidNameRejectsOnlyRowsThatStoreIt(t *testing.T) {
 	const file = "SKU,Name,On hand\nmug,Gr\xFCn,7\n"
 	checkImportSteps(t, func(*harness) {}, []importStep{

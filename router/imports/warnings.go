@@ -47,13 +47,15 @@ func (im *Import) warningsOfFile(row *stockfile.Row, result *api.ImportResult) (
 	isCreated := result.Outcome == api.ImportCreated
 	addsUnits := result.Outcome == api.ImportChanged && putsUnitsOnSale(row, result)
 	changesStock := addsUnits || result.Outcome == api.ImportChanged && result.Before != result.After
+	isAccepted := result.Outcome == api.ImportChanged || result.Outcome == api.ImportSame
+	countsUnits := im.RecordsInventoryCounts && isAccepted && row.Counted != nil && result.After > 0
 	if isCreated || changesStock {
 		warnings = append(warnings, im.File.QuantityWarnings...)
 	}
 	if isCreated {
 		warnings = append(warnings, row.NewSKUWarnings...)
 	}
-	if isCreated || addsUnits {
+	if isCreated || addsUnits || countsUnits {
 		warnings = append(warnings, row.AddedUnitsWarnings...)
 	}
 	if row.MergeWarning != nil && (isCreated || changesStock) {

@@ -62,7 +62,8 @@ type Row struct {
 	// NewSKUWarnings contains the warnings that apply if the row creates a SKU. Rows share them.
 	NewSKUWarnings []*api.ImportWarning
 
-	// AddedUnitsWarnings contains the warnings that apply if the row creates a SKU or adds to its stock. Rows share them.
+	// AddedUnitsWarnings contains the warnings that apply if the row creates a SKU, adds to its stock or counts some units.
+	// Rows share them.
 	AddedUnitsWarnings []*api.ImportWarning
 
 	// MergeWarning is set if the row combines rows that differ in a column such as the size, or adds up rows that
