@@ -180,6 +180,8 @@ type ImportSummary struct {
 	// Omitted is the number of tracked SKUs that an inventory count does not name. With the parameter missing, each of them
 	// is also among the rows. Omitted is nil for other imports, and if the SKUs could not be listed.
 	Omitted *int `json:"omitted,omitempty"`
+	// Repeated is the number of SKUs that had already received the delivery. It is 0 in the CLI's summary of batches.
+	Repeated int `json:"repeated,omitzero"`
 	// DatedToday is the number of deliveries that have only today's date. A count of today that is entered later includes them.
 	DatedToday int `json:"dated_today,omitzero"`
 

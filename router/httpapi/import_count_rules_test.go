@@ -266,8 +266,8 @@ func TestDeliveryIsAddedOnceInAnyCase(t *testing.T) {
 	}
 	first := h.importForUndo("delivery=dn-100", file)
 	for _, reference := range []string{"dn-100", "DN-100", "Dn-100"} {
-		if s := h.importFile("delivery="+reference, file); s.Same != 1 {
-			t.Errorf("the import of %s returned %+v, want an unchanged row", reference, s)
+		if s := h.importFile("delivery="+reference, file); s.Same != 1 || s.Repeated != 1 {
+			t.Errorf("the import of %s returned %+v, want an unchanged row that repeats the delivery", reference, s)
 		}
 		restock(reference).wantStatus(http.StatusOK)
 	}

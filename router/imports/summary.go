@@ -85,6 +85,11 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 			s.Ignored = append(s.Ignored, c.Heading)
 		}
 	}
+	for i := range im.steps {
+		if im.RepeatsDelivery(i) {
+			s.Repeated++
+		}
+	}
 	im.summarizeNewSKUs(s, resultOf)
 	im.summarizeWarnings(s, resultOf)
 	im.summarizeNotes(s, resultOf)

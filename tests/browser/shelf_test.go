@@ -44,6 +44,7 @@ func TestStockEqualsShelf(t *testing.T) {
 		step{"typos", b.checkTyposInCount},
 		step{"empty and omitted", b.checkEmptyAndOmitted},
 		step{"lost response", b.checkLostResponse},
+		step{"lost request", b.checkLostRequest},
 		step{"unreported shipments", b.checkUnreportedShipments},
 		step{"late delivery", b.checkLateDelivery},
 		step{"letter case", b.checkReferenceInOtherCase},
@@ -215,6 +216,22 @@ func (b *shelfTest) checkLostResponse() {
 	b.importAndExpect("lost", "120 0 120")
 	b.waitForMessage("DN-L.csv has been imported")
 	b.waitForText("This delivery has already been added.")
+}
+
+// checkLostRequest fails a count that needs the checkbox which the failure clears. The new preview then has no changes.
+func (b *shelfTest) checkLostRequest() {
+	b.uploadFile("unsent.csv", b.editExport("empty-", map[string]string{"on_hand": "3"}))
+	b.setImportOption("numbers", "count")
+	b.setImportOption("booked", "on")
+	b.waitFor(previewReady + ` && !document.querySelector('.result .main').hidden`)
+	eval[any](b.browser, `{ const send = fetch; window.fetch = async (path, how) => {
+		if (!path.includes('plan=')) return send(path, how);
+		window.fetch = send;
+		throw new TypeError('Failed to fetch');
+	} } 0`)
+	b.click(".result .main")
+	b.waitForText("so the import may be partly applied")
+	b.expectStock("empty-2", "7 0 7")
 }
 
 func (b *shelfTest) checkUnreportedShipments() {

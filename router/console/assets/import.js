@@ -23,8 +23,11 @@ const isExistingSKU = (reason) => reason.code === 'sku-exists';
 const isObjection = (reason) => reason.hint?.options.some(({name}) => name === 'allow');
 const linesOf = (reason) => (reason.lines ? `${reason.count === 1 ? 'Line' : 'Lines'} ${reason.lines}` : units(reason.count, 'omitted SKU'));
 
-// isApplied reports whether a preview finds that an earlier attempt has done everything that the file can do.
-const isApplied = (s) => Boolean(s) && s.created + s.changed === 0 && (s.same > 0 || s.reasons.some((reason) => reason.matches_file));
+// rejectedRows counts the rejected rows, except for those whose SKUs exist exactly as the rows would create them.
+const rejectedRows = (s) => s.reasons.reduce((n, reason) => n - (reason.matches_file ? reason.count : 0), s.refused);
+
+// wasApplied reports whether the changes of an earlier preview are missing from a later one because they have been made.
+const wasApplied = (earlier, later) => Boolean(later) && earlier.created + earlier.changed > 0 && later.created + later.changed === 0 && rejectedRows(later) <= rejectedRows(earlier);
 
 const MEANING_ADVICE = 'Under “Import quantities as”, select an inventory count or a restock';
 
@@ -148,7 +151,7 @@ export function importer(/** @type {() => void} */ done) {
     showObjections(s, Boolean(arrivalQuestion));
     text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : ''));
     if (!unanswered && !lacks && !doubts && s?.reasons.some(isExistingSKU)) fate.append(` Some SKUs already exist. ${MEANING_ADVICE} to import them too.`);
-    if (!reference.hidden && !lacks && isApplied(s)) fate.append(' This delivery has already been added.');
+    if (s?.repeated && s.created + s.changed === 0) fate.append(' This delivery has already been added.');
     fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
     // A count with a time is recorded even if it matches the stock, because it includes the movements before that time.
@@ -165,7 +168,7 @@ export function importer(/** @type {() => void} */ done) {
   const act = async () => {
     if (!form.reportValidity()) return; // such as half a time
     await confirmImport(plan);
-    const turn = latest;
+    const [turn, confirmed] = [latest, plan];
     const description = `Imported ${file.name}.`;
     let s;
     try { s = await send({plan: plan.plan}); } catch (error) {
@@ -175,12 +178,12 @@ export function importer(/** @type {() => void} */ done) {
       form.elements.booked.checked = false; // something came in or left, or may have
       await look();
       wasInterrupted ||= !isOutdated;
-      if (wasInterrupted && isApplied(plan)) {
+      if (wasInterrupted && wasApplied(confirmed, plan)) {
         say(`${file.name} has been imported, by an attempt whose response was lost. To undo it, use the audit log.`);
         done();
         return;
       }
-      throw new Error(wasInterrupted ? `${INTERRUPTED} The preview shows what is left.` : `Nothing was imported. ${error.message}`);
+      throw new Error(wasInterrupted ? `${INTERRUPTED} Check the preview, and import the file again.` : `Nothing was imported. ${error.message}`);
     }
     const result = outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']);
     const shortfall = shortfallOf(s);
