@@ -133,8 +133,8 @@ type BulkResult struct {
 	// Shipments describes the stock that SoldBefore would leave. It is set only in a dry run, if any of the SKUs has
 	// committed units.
 	Shipments *ShipmentReport `json:"shipments,omitzero"`
-	// RecentCounts warns that a Delta or a SoldBefore without HappenedAt affects SKUs that were counted in the last 24
-	// hours. It is nil in a retry.
+	// RecentCounts warns that a Delta or a SoldBefore without HappenedAt affects SKUs that were counted in the last 7
+	// days. It is nil in a retry.
 	RecentCounts *RecentCounts `json:"recent_counts,omitzero"`
 	// LastCount is the latest count of the SKUs that a Delta or a SoldBefore affects. It is nil in a retry.
 	LastCount *LastCount `json:"last_count,omitzero"`

@@ -1,6 +1,6 @@
 package api
 
-// RecentCounts describes the SKUs of an undated stock movement that were counted in the last 24 hours. If the movement
+// RecentCounts describes the SKUs of an undated stock movement that were counted in the last 7 days. If the movement
 // came before such a count, the count already includes its units, so the request needs happened_at.
 type RecentCounts struct {
 	// SKUs is the number of SKUs.

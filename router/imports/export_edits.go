@@ -15,7 +15,7 @@ import (
 
 var policyNotAppliedWarning = &api.ImportWarning{
 	Code: api.ImportWarningPolicyNotApplied,
-	Detail: "These SKUs were updated after the export, and keep their current policies and names. " +
+	Detail: "These SKUs may have been updated after the export, and keep their current policies and names. " +
 		"If you have edited those columns, export the SKUs again, and import your edits as a policy update.",
 }
 

@@ -18,6 +18,7 @@ import (
 // change returns the planner's form of a step. The previews of its count and its shipment must have run.
 func (im *Import) change(row *stockfile.Row, s *step, similarSKUs map[string]string) *plan.Change {
 	source := &plan.Row{IsCount: im.RecordsInventoryCounts, ExportedAt: row.ExportedAt, Zone: im.timeZone}
+	source.IsExportTimeUnknown = row.ExportedAt == stockfile.UnknownExportTime
 	c := &plan.Change{SKU: row.SKU, Row: source, Allowed: im.Allowed}
 	if s.put != nil {
 		c.Policy = &s.put.PatchSKURequest

@@ -17,6 +17,8 @@ type Row struct {
 	SimilarSKU string
 	ExportedAt api.Time       // It is zero unless the row is from an export.
 	Zone       *time.Location // The time zone of the file.
+	// IsExportTimeUnknown reports that the row's time is unreadable. ExportedAt then precedes every update.
+	IsExportTimeUnknown bool
 }
 
 // IsOutdated reports whether a SKU was updated after its row was exported. A difference between the two may then be that
@@ -38,9 +40,13 @@ func (p *Plan) objectToRow(row *Row) {
 			"If its name is mistyped, correct it.", sku)
 	}
 	if p.Before != nil && p.Change.Policy != nil && row.IsOutdated(p.Before) {
-		p.object(api.ObjectionChangedSinceExport, "SKU %s was updated at %s, after its row was exported, and the row could "+
+		order := "after its row was exported"
+		if row.IsExportTimeUnknown {
+			order = "possibly after its row was exported (exported_at is unreadable)"
+		}
+		p.object(api.ObjectionChangedSinceExport, "SKU %s was updated at %s, %s, and the row could "+
 			"revert that update with %.*s. Delete the row if you have not edited it. Otherwise, export the SKU again.",
-			sku, p.formatTime(p.Before.UpdatedAt), maxQuotedPatchBytes, policy.Diff(&p.Before.Settings, p.Change.Policy))
+			sku, p.formatTime(p.Before.UpdatedAt), order, maxQuotedPatchBytes, policy.Diff(&p.Before.Settings, p.Change.Policy))
 	}
 }
 

@@ -19,8 +19,8 @@ const (
 	maxNumberLength = 15
 	// maxSum is the magnitude at which sums stop growing, so that they cannot overflow.
 	maxSum = 1 << 61
-	// unknownExportTime is earlier than every change of a SKU, so any difference may come from a later change.
-	unknownExportTime api.Time = 1
+	// UnknownExportTime is earlier than every change of a SKU, so any difference may come from a later change.
+	UnknownExportTime api.Time = 1
 )
 
 // convertRows resolves the remaining import parameters, and converts the stored cells to the fields of the rows. It
@@ -144,7 +144,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 			problem = t.setArrival(r, value.(string), cell)
 		case c.Field == "exported_at":
 			if r.ExportedAt.UnmarshalText([]byte(cell)) != nil { // A spreadsheet has reformatted the time.
-				r.ExportedAt = unknownExportTime
+				r.ExportedAt = UnknownExportTime
 			}
 		case c.Field == "exported_available" || c.Field == "exported_on_hand":
 			if exported, problem := t.parseInteger(cell); problem == nil {

@@ -97,7 +97,7 @@ func showOmitted(w io.Writer, s *api.ImportSummary, im *imports.Import) {
 	switch {
 	case s.Omitted == nil || *s.Omitted == 0:
 	case im.ZeroesMissing:
-		fmt.Fprintf(w, "These numbers include a count of 0 for %s that the file omits.\n", wording.Count(*s.Omitted, "SKU"))
+		fmt.Fprintf(w, "The file omits %s. These numbers include a count of 0 for each, unless it was rejected or holds a temporary allocation.\n", wording.Count(*s.Omitted, "SKU"))
 	default:
 		fmt.Fprintf(w, "The file omits %s, whose stock is unchanged. If it lists everything that is in stock, pass --missing zero.\n",
 			wording.Count(*s.Omitted, "SKU"))
