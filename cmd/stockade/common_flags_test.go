@@ -157,6 +157,10 @@ func acceptEveryRequest(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintln(w, `{"to":"2027-01-01T12:00:00.000Z","seconds":600}`)
 		return
 	}
+	if r.URL.Path == "/v1/skus/import" {
+		fmt.Fprintln(w, `{"same":1}`)
+		return
+	}
 	if r.URL.Path == "/v1/bulk" {
 		fmt.Fprintln(w, `{"total":1,"changed":1,"done":true}`)
 		return

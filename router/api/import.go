@@ -117,13 +117,9 @@ const (
 	ImportWarningUntracked = "untracked"
 	// ImportWarningStillTracked means that a SKU is tracked although a column marks it as not tracked.
 	ImportWarningStillTracked = "still-tracked"
-	// ImportWarningAvailableEdited is no longer reported. The row is now rejected.
-	ImportWarningAvailableEdited = "available-edited"
 	// ImportWarningQuantityNotApplied means that the quantity of a row was not used, although it differs from the stock
 	// of its SKU or would have added to it.
 	ImportWarningQuantityNotApplied = "quantity-not-applied"
-	// ImportWarningSimilarSKU is no longer reported. The row now meets [ObjectionSimilarSKU].
-	ImportWarningSimilarSKU = "similar-sku"
 	// ImportWarningPossiblyAlteredSKU means that the program that wrote the file may have changed a new SKU, by storing
 	// it as a number or by escaping it for HTML.
 	ImportWarningPossiblyAlteredSKU = "possibly-altered-sku"
@@ -137,13 +133,9 @@ const (
 	ImportWarningOldWaitlist = "old-waitlist"
 	// ImportWarningWaitlistServedFirst means that the import adds units to SKUs that have a waitlist.
 	ImportWarningWaitlistServedFirst = "waitlist-served-first"
-	// ImportWarningRecentCount is no longer reported. The row now meets [ObjectionMayBeCounted].
-	ImportWarningRecentCount = "recent-count"
 	// ImportWarningIncludedInCount means that a restock leaves the stock on hand unchanged, because a later count has
 	// already included its units.
 	ImportWarningIncludedInCount = "included-in-count"
-	// ImportWarningUntimedCount is no longer reported. The row now meets [ObjectionMayBeCounted].
-	ImportWarningUntimedCount = "untimed-count"
 	// ImportWarningPolicyNotApplied means that a row of an export differs from a policy that was updated after the export.
 	// The import does not update policies, so the SKU keeps its own.
 	ImportWarningPolicyNotApplied = "policy-not-applied"

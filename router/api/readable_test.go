@@ -23,7 +23,7 @@ var outermostTypes = []any{
 	Explanations{}, ExtendRequest{}, History{}, ImportResult{}, ImportSKU{}, ImportSummary{}, LateReturn{}, Moment{},
 	MoveRequest{}, NodeList{}, Notes{}, Pages{}, PurchaseTokenBatchRequest{}, PurchaseTokenBatchResponse{}, PutSKURequest{},
 	PutTokenRequest{}, Readiness{}, ReenterRequest{}, ReleaseRequest{}, ReservationPage{}, ReserveBatchRequest{},
-	ResetBuyers{}, RestockRequest{}, Restored{}, ReturnRequest{}, ReturnsFor{}, ReturnsForRequest{}, SKUList{}, SKUPage{},
+	ReentryStatus{}, StoredBackup{}, ResetBuyers{}, RestockRequest{}, Restored{}, ReturnRequest{}, ReturnsFor{}, ReturnsForRequest{}, SKUList{}, SKUPage{},
 	SKUVersion{}, SalesPage{}, SalesSummary{}, ShipRequest{}, ShipSKURequest{}, SplitRequest{}, TimeAdvance{}, Tokens{},
 	TurnBatchRequest{}, TurnBatchResponse{}, UndoRequest{}, UpgradeDeadline{}, WaitlistRequest{},
 }

@@ -77,9 +77,14 @@ func (s *Stock) ChangeWithKey(ctx context.Context, key, sku string, settings map
 	return writeUnbatched[api.SKUVersion](ctx, s.c, "change", req)
 }
 
-// Restock adds received units to a SKU.
-func (s *Stock) Restock(ctx context.Context, key, sku string, r api.RestockRequest) (*api.SKUVersion, error) {
-	return s.postSKUOperation(ctx, "restock", key, sku, &r)
+// Restock adds received units to a SKU. Without allow, it meets no objection. To have a delivery checked against the last
+// count, pass [api.AllowNone].
+func (s *Stock) Restock(ctx context.Context, key, sku string, r api.RestockRequest, allow ...string) (*api.SKUVersion, error) {
+	req, err := newPost(skuPath(sku)+"/restock"+allowQuery(allow), cmp.Or(key, NewKey()), &r)
+	if err != nil {
+		return nil, err
+	}
+	return writeUnbatched[api.SKUVersion](ctx, s.c, "restock", req)
 }
 
 // Adjust corrects the stock of a SKU by a positive or negative amount, for example for units that were found

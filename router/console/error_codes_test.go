@@ -24,9 +24,9 @@ var otherCodes = []string{
 	"ok", "client-gone", // The sales history counts requests under these outcomes.
 	api.ImportWarningPossibleDeduction, api.ImportWarningPossiblyNotForSale, api.ImportWarningPossiblyNotStock,
 	api.ImportWarningPossiblyUntracked, api.ImportWarningStillTracked, api.ImportWarningAdmitsWaitingBuyers,
-	api.ImportWarningShortfall, api.ImportWarningRecentCount, api.ImportWarningIncludedInCount,
+	api.ImportWarningShortfall, api.ImportWarningIncludedInCount,
 	api.ImportWarningLimitGroupDiverges, api.ImportWarningShippedIgnored, api.ImportWarningOldWaitlist,
-	api.ImportWarningWaitlistServedFirst, api.ImportWarningUntimedCount,
+	api.ImportWarningWaitlistServedFirst,
 }
 
 func TestScriptsUseOnlyExistingCodes(t *testing.T) {

@@ -40,7 +40,7 @@ var goParameters = map[string][]string{
 	"Stock.Create":           {"key", "sku", "request", "allow"},
 	"Stock.Change":           {"sku", "request", "allow"},
 	"Stock.ChangeWithKey":    {"key", "sku", "request", "allow"},
-	"Stock.Restock":          {"key", "sku", "request"},
+	"Stock.Restock":          {"key", "sku", "request", "allow"},
 	"Stock.Adjust":           {"key", "sku", "request"},
 	"Stock.Count":            {"key", "sku", "request"},
 	"Stock.CountByBooked":    {"key", "sku", "request"},

@@ -32,6 +32,9 @@ func (c Call) OpenFile() (*os.File, error) {
 	return os.Open(fmt.Sprintf("/proc/%d/fd/%d", c.thread, c.args[0]))
 }
 
+// isProbe reports whether a call has no file, and only finds out whether the kernel offers it. Next does not hold such a call.
+func (c Call) isProbe() bool { return c.Number == unix.SYS_SYNC_FILE_RANGE && int32(c.args[0]) == -1 }
+
 // ErrUnavailable means that the kernel or a sandbox does not offer seccomp notifications.
 var ErrUnavailable = errors.New("cannot intercept system calls")
 
@@ -109,7 +112,13 @@ func (g Gate) Next() (Call, error) {
 			return Call{}, io.EOF
 		case poll[0].Revents&unix.POLLIN != 0:
 			var call Call
-			if err := g.ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&call)); !errors.Is(err, errCallAbandoned) {
+			err := g.ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&call))
+			if err == nil && call.isProbe() {
+				if err = g.Execute(call); err == nil {
+					continue
+				}
+			}
+			if !errors.Is(err, errCallAbandoned) {
 				return call, err
 			}
 		}
