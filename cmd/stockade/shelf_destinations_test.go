@@ -86,12 +86,15 @@ func (e *exporterProcess) restart(flags ...string) {
 	}
 }
 
-// shelfWarehouse receives webhooks, and ships one parcel for each confirmation that has a new ID.
+// shelfWarehouse receives webhooks, and ships one parcel for each confirmation that has a new ID. It also ships each order of a
+// snapshot that it has missed.
 type shelfWarehouse struct {
-	mu       sync.Mutex
-	seenIDs  map[string]bool
-	parcels  map[string]int // By buyer. Each buyer has one order.
-	unsoldTo []string       // The buyers whose reservations look expired or canceled.
+	mu         sync.Mutex
+	seenIDs    map[string]bool
+	shipped    map[string]bool // By first reservation ID.
+	parcels    map[string]int  // By buyer. Each buyer has one order.
+	inSnapshot []string        // The buyers whose reservations a snapshot has shown.
+	unsoldTo   []string        // The buyers whose reservations look expired or canceled.
 }
 
 func (w *shelfWarehouse) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
@@ -102,13 +105,28 @@ func (w *shelfWarehouse) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	id, reservation := r.Header.Get("Webhook-Id"), e.Data.Reservation
-	if e.Type == api.EventConfirmed && !w.seenIDs[id] {
+	if e.Type == api.EventReservation {
+		w.inSnapshot = append(w.inSnapshot, reservation.BuyerID)
+	}
+	order := cmp.Or(e.Data.FirstID, reservation.ID)
+	isMissed := e.Type == api.EventReservation && reservation.Status == api.StatusConfirmed && !w.shipped[order]
+	if isMissed || e.Type == api.EventConfirmed && !w.seenIDs[id] {
 		w.parcels[reservation.BuyerID]++
+		w.shipped[order] = true
 	}
 	if reservation.Status == api.StatusExpired || reservation.Status == api.StatusCanceled {
 		w.unsoldTo = append(w.unsoldTo, reservation.BuyerID)
 	}
 	w.seenIDs[id] = true
+}
+
+// awaitSnapshotOf waits until a snapshot has shown a buyer's order.
+func (w *shelfWarehouse) awaitSnapshotOf(t *testing.T, buyer string) {
+	await.Until(t, "the warehouse has the snapshot", func() bool {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return slices.Contains(w.inSnapshot, buyer)
+	})
 }
 
 // shelfDestinations has a webhook, a file and tables, with their exporters.
@@ -124,7 +142,7 @@ func startShelfDestinations(t *testing.T, db *pgtest.Server, target, token strin
 	dir, schema := t.TempDir(), "shop_"+strings.ToLower(rand.Text())
 	d := &shelfDestinations{
 		t:           t,
-		warehouse:   &shelfWarehouse{seenIDs: map[string]bool{}, parcels: map[string]int{}},
+		warehouse:   &shelfWarehouse{seenIDs: map[string]bool{}, shipped: map[string]bool{}, parcels: map[string]int{}},
 		filePath:    filepath.Join(dir, "events.jsonl"),
 		databaseURL: db.URL + "&search_path=" + schema,
 	}

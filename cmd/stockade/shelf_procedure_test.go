@@ -30,6 +30,9 @@ import (
 // procedureShifts is the number of shifts before the backup, and also after it.
 const procedureShifts = 4
 
+// lastBuyer places the last order of the old cluster, which gets a new ID in the re-entry.
+const lastBuyer = "last before the disaster"
+
 // restoreProcedure is one run of the manual.
 type restoreProcedure struct {
 	*shelfDisaster
@@ -79,6 +82,7 @@ func TestShelfRestoreProcedure(t *testing.T) {
 			if wasStopped := p.follow(c.omitted); wasStopped == c.goesOn {
 				t.Errorf("an error has stopped the procedure: %t, want %t", wasStopped, !c.goesOn)
 			}
+			p.destinations.warehouse.awaitSnapshotOf(t, lastBuyer)
 			p.compareAllShelves()
 			p.destinations.expectOrders(p.countOrders())
 		})
@@ -124,7 +128,7 @@ func runUntilDisasterWithExporters(t *testing.T, rnd *rand.Rand, db *pgtest.Serv
 		s.runShift(shift == procedureShifts)
 	}
 	s.shops[0].isBeforeDisaster = false
-	if err := p.checkOut("last before the disaster"); err != nil {
+	if err := p.checkOut(lastBuyer); err != nil {
 		t.Fatal(err)
 	}
 	p.destinations.expectOrders(p.countOrders())

@@ -136,7 +136,7 @@ type EventData struct {
 	// BuyerID or Reference, and its ExpiresAt and EndedAt are the approximate time of the sale.
 	FromReceipt bool `json:"from_receipt,omitzero"`
 	// FirstID is set in the [EventConfirmed] of an order that was re-entered after a restore. It is the reservation ID
-	// under which the order was first confirmed.
+	// under which the order was first confirmed. An exporter also sets it in the order's [EventReservation].
 	FirstID string `json:"first_id,omitempty"`
 	// FromBackup is set if Reservation is expired or canceled, and comes from a restored backup. The buyer may have paid
 	// for that reservation after the backup. Webhooks do not receive these events.

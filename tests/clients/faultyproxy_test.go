@@ -241,7 +241,7 @@ func captureWebhook(t *testing.T, node *proctest.Process) *webhook {
 		}
 	}))
 	defer shop.Close()
-	events := exec.CommandContext(t.Context(), proctest.CurrentBinary(t), "events", "--target", node.HTTP, "--to", shop.URL, "--after", "0",
+	events := exec.CommandContext(t.Context(), proctest.CurrentBinary(t), "events", "--target", node.HTTP, "--to", shop.URL, "--after", "oldest",
 		"--secrets", testfile.Write(t, "secrets", secret), "--state", filepath.Join(t.TempDir(), "state"))
 	if err := events.Start(); err != nil {
 		t.Fatal(err)

@@ -92,13 +92,14 @@ type Exporter struct {
 	// InitialCursor is the cursor at which an empty destination starts. Any other destination may move to the cluster
 	// that issued this cursor.
 	InitialCursor string
-	// DeliversOrders is true if the destination receives the events of orders. An empty destination then needs an
-	// InitialCursor, unless the cluster retains no such event.
+	// DeliversOrders is true for a webhook or file that receives the events of orders. An empty destination then needs an
+	// InitialCursor other than client.Present, unless the cluster retains no such event.
 	DeliversOrders bool
 	Log            *slog.Logger
 
 	metrics       metrics
 	lag           lagTracker
+	firstIDs      firstIDs
 	lastGap       string // The recovery cursor of the last gap.
 	skippedOrders error  // The waitError of findStart. It is kept, so that the log always names the same cursor.
 }
@@ -138,6 +139,9 @@ func (w *Exporter) openAndExport(ctx context.Context) (progressed bool, err erro
 	after, err := w.openWhenUnlocked(ctx)
 	defer func() { err = errors.Join(err, w.Sink.Close()) }()
 	if err != nil {
+		return false, err
+	}
+	if err := w.recoverFirstIDs(ctx, after); err != nil {
 		return false, err
 	}
 	if after == "" {
@@ -245,6 +249,7 @@ func (w *Exporter) exportEvents(ctx context.Context, after string) (written stri
 		case <-running.Done():
 			return written, context.Cause(running)
 		}
+		w.firstIDs.addToSnapshot(batch.events)
 		w.lag.beginWrite(&batch)
 		result, err := w.Sink.Write(ctx, batch.events, batch.last.Cursor)
 		if err != nil {

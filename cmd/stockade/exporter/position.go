@@ -44,20 +44,24 @@ func (w *Exporter) checkClusterChange(position, recovery string) error {
 }
 
 // findStart returns the cursor at which a destination without a position starts. It returns a waitError if the destination
-// would skip orders.
+// would skip orders. A snapshot skips them too, because it has no confirmations, and lacks the orders that have been purged.
 func (w *Exporter) findStart(ctx context.Context) (string, error) {
-	if w.InitialCursor != "" || !w.DeliversOrders {
+	wantsSnapshot := w.InitialCursor == client.Present
+	if w.InitialCursor != "" && !wantsSnapshot || !w.DeliversOrders {
 		return w.InitialCursor, nil
 	}
 	if w.skippedOrders != nil {
 		return "", w.skippedOrders
 	}
-	isOrderOrEnd := func(e *api.Event) bool { return isAboutOrder(e) || e.Type == "" && e.BehindSince == 0 }
+	isOrderOrEnd := func(e *api.Event) bool { return isAboutOrder(e) || isUpToDate(e) }
 	found, err := w.findEvent(ctx, client.Oldest, isOrderOrEnd)
 	if err != nil {
 		return "", err
 	}
 	if !isAboutOrder(&found) {
+		if wantsSnapshot {
+			return client.Present, nil
+		}
 		_, err := w.Sink.Write(ctx, nil, found.Cursor) // A retry must not look for orders again.
 		return found.Cursor, err
 	}
@@ -65,9 +69,13 @@ func (w *Exporter) findStart(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	start := present.Cursor
+	if cursor := router.DecodeEventCursor(start); cursor != nil && wantsSnapshot {
+		start = cursor.WithSnapshot().String()
+	}
 	w.skippedOrders = waitErrorf("the destination has no stored position, so it would skip the earlier orders: "+
 		"if the exporter has run before, restart it with its state file or .cursor file; otherwise, restart it with --after %s "+
-		"to deliver those orders, or skip them with --after %s", client.Oldest, present.Cursor)
+		"to deliver those orders, or skip them with --after %s", client.Oldest, start)
 	return "", w.skippedOrders
 }
 
@@ -75,6 +83,9 @@ func (w *Exporter) findStart(ctx context.Context) (string, error) {
 func isAboutOrder(e *api.Event) bool {
 	return e.Data.Receipt != nil || e.Data.Reservation != nil && e.Data.Reservation.Status == api.StatusConfirmed
 }
+
+// isUpToDate reports whether a line of a stream is a checkpoint that follows all retained events.
+func isUpToDate(e *api.Event) bool { return e.Type == "" && e.BehindSince == 0 }
 
 // findEvent returns the first event or checkpoint after a cursor that matches.
 func (w *Exporter) findEvent(ctx context.Context, after string, matches func(*api.Event) bool) (api.Event, error) {

@@ -23,6 +23,11 @@ func cursorIn(cluster, index byte) string {
 	return base64.RawURLEncoding.EncodeToString([]byte{1, cluster, 0, 0, 0, index, 0})
 }
 
+// recoveryCursorIn is like cursorIn, for a stream that sends a snapshot after the retained events.
+func recoveryCursorIn(cluster, index byte) string {
+	return base64.RawURLEncoding.EncodeToString([]byte{2, cluster, 0, 0, 0, index, 0, 3})
+}
+
 var (
 	oldPosition = cursorIn('a', 9)
 	newRecovery = cursorIn('b', 1)
@@ -128,6 +133,43 @@ func TestNewDestinationSkipsNoOrder(t *testing.T) {
 					}
 					if position != want || strings.Contains(log, offer) != c.waits {
 						t.Errorf("the position is %q, want %q, and %q in the log only if the export waits:\n%s", position, want, offer, log)
+					}
+				})
+			})
+		}
+	}
+}
+
+// TestSnapshotHidesNoLostPosition has --after 0 in the configuration of a destination without a position.
+func TestSnapshotHidesNoLostPosition(t *testing.T) {
+	consent := recoveryCursorIn('b', 5)
+	for name, c := range map[string]struct {
+		status    api.Status
+		initial   string
+		wantStart string // It is empty if the export waits.
+	}{
+		"no order":                     {api.StatusReserved, client.Present, client.Present},
+		"an order":                     {api.StatusConfirmed, client.Present, ""},
+		"an order and the offered one": {api.StatusConfirmed, consent, consent},
+	} {
+		for kind, newSink := range fileAndWebhook {
+			t.Run(kind+" and "+name, func(t *testing.T) {
+				simtime.Test(t, func(t *testing.T) {
+					var start string
+					stream := func(ctx context.Context, after string) iter.Seq2[api.Event, error] {
+						if after != client.Oldest && after != "" {
+							start = after
+						}
+						return func(yield func(api.Event, error) bool) {
+							retained := api.Event{Type: api.EventChanged, Data: api.EventData{Reservation: &api.Reservation{Status: c.status}}}
+							if (after != client.Oldest || yield(retained, nil)) && yield(api.Event{Cursor: newPosition}, nil) {
+								<-ctx.Done()
+							}
+						}
+					}
+					_, log := exportForOneMinute(t, &Exporter{StreamEvents: stream, Sink: newSink(t), InitialCursor: c.initial, DeliversOrders: true}, "")
+					if start != c.wantStart || strings.Contains(log, "--after "+consent) != (c.wantStart == "") {
+						t.Errorf("the export starts after %q, want %q, and %q in the log only if it waits:\n%s", start, c.wantStart, consent, log)
 					}
 				})
 			})

@@ -540,7 +540,8 @@ export interface EventData {
   from_receipt?: boolean
   /**
    * For the `reservation.confirmed` event of an order that was re-entered after a restore, the reservation ID under
-   * which the order was first confirmed.
+   * which the order was first confirmed. In a webhook or an exporter's file, the order's `reservation.present` event
+   * has this field too.
    */
   first_id?: string
   /**

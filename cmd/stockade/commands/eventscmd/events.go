@@ -60,7 +60,8 @@ forwards nothing, and logs the value of --after with which to restart it:
 
   - The stored position is from another cluster, as after a restore.
   - The state file of a webhook belongs to another URL.
-  - A new webhook or file would skip orders whose events the cluster retains.
+  - A new webhook or file would skip orders whose events the cluster retains, also
+    with --after 0.
 
 You can run several processes for the same destination. One forwards the events,
 and another takes over if that process exits.
@@ -153,7 +154,8 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	if e.destination == "" {
 		return e.printEvents(cmd, c)
 	}
-	w := &exporter.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, DeliversOrders: includesOrders(types), Log: log}
+	w := &exporter.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, Log: log}
+	w.DeliversOrders = !e.isPostgres() && includesOrders(types)
 	switch {
 	case isWebhook:
 		// A missing file is an error only at startup. Later, the file may be missing briefly while it is replaced.
