@@ -1,6 +1,9 @@
 package main
 
 import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -61,5 +64,18 @@ func TestInvalidTokenFile(t *testing.T) {
 		if strings.Contains(got.Stdout+got.Stderr, secret[:10]) {
 			t.Errorf("the error %q contains the secret", got.Stderr)
 		}
+	}
+}
+
+// TestPreviewOfRevokingRecordedName checks that the prompt does not keep an operator from dropping the limits of a backup.
+func TestPreviewOfRevokingRecordedName(t *testing.T) {
+	for backupID, want := range map[string]int{"7": exitOK, "": exitError} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"tokens":[],"restored_backup_id":%q}`, backupID)
+		}))
+		if got := runCLI(t, "token", "revoke", "shop", "--dry-run", "--ops-url", node.URL); got.ExitCode != want {
+			t.Errorf("with the backup ID %q, the preview returned %+v, want the exit code %d", backupID, got, want)
+		}
+		node.Close()
 	}
 }

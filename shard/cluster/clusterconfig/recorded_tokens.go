@@ -9,8 +9,8 @@ import (
 )
 
 // A backup records the name and the limits of each API token, but no hash. A restore therefore activates no token. It keeps
-// the records, so that a token which is registered again does not lose its limits. A record ends when its token is changed or
-// revoked. It outlives the registration itself, because a retry of that request must have the same result.
+// the records, so that a token which is registered again does not lose its limits. A record ends when its token is changed, or
+// its name is revoked. It outlives the registration itself, because a retry of that request must have the same result.
 
 // RecordedToken is an API token in a backup.
 type RecordedToken struct {
@@ -64,12 +64,18 @@ func ParseRecordedTokens(encoded []byte) (all []RecordedToken, err error) {
 	return all, nil
 }
 
+// RecordedToken returns the record that the restored backup has under a name, and reports whether there is one.
+func (c *Cluster) RecordedToken(name string) (RecordedToken, bool) {
+	if i := slices.IndexFunc(c.RecordedTokens, func(r RecordedToken) bool { return r.Name == name }); i >= 0 {
+		return c.RecordedTokens[i], true
+	}
+	return RecordedToken{}, false
+}
+
 // withRecordedLimits returns a token with the limits that the restored backup has under its name, if any.
 func (c *Cluster) withRecordedLimits(t Token) Token {
-	if i := slices.IndexFunc(c.RecordedTokens, func(r RecordedToken) bool { return r.Name == t.Name }); i >= 0 {
-		return c.RecordedTokens[i].restrict(t)
-	}
-	return t
+	record, _ := c.RecordedToken(t.Name)
+	return record.restrict(t)
 }
 
 // recordsWithout returns the recorded tokens other than the named one.

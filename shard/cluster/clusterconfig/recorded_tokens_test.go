@@ -44,6 +44,7 @@ func TestTokenKeepsItsLimitsAfterRestore(t *testing.T) {
 		"a second restore":                  {[]Change{restoreOf(t, restored), register}, limited},
 		"a registration with a limit":       {[]Change{restore, {Op: CreateToken, Token: faster}}, limitedButFaster},
 		"a change":                          {[]Change{restore, register, lift, put}, plain},
+		"the revocation of the record":      {[]Change{restore, revoke, register}, plain},
 		"a revocation":                      {[]Change{restore, register, revoke, register}, plain},
 	} {
 		if got := applyAll(t, sampleCluster(), c.changes...).Tokens; len(got) != 1 || !got[0].equal(&c.want) {
@@ -59,5 +60,17 @@ func TestRestoreDoesNotLockOutItsOperator(t *testing.T) {
 	old := applyAll(t, sampleCluster(), admin("root", 0), admin("ops", 9))
 	if got := applyAll(t, sampleCluster(), admin("ops", 0), restoreOf(t, old)).Tokens; got[0].ExpiresAtMS != 0 {
 		t.Errorf("the tokens are %+v, want the only admin token to stay valid", got)
+	}
+}
+
+// TestAdminTokenIsRegisteredTwice follows the manual without TLS, which registers an admin token before and after the restore.
+func TestAdminTokenIsRegisteredTwice(t *testing.T) {
+	ops := Token{Name: "ops", Role: RoleAdmin, Hash: sampleToken("ops").Hash}
+	limited := ops
+	limited.RateLimit = 5
+	register := Change{Op: CreateToken, Token: ops}
+	restored := applyAll(t, sampleCluster(), register, restoreOf(t, applyAll(t, sampleCluster(), Change{Op: CreateToken, Token: limited})))
+	if next, err := restored.ApplyChange(register); err != nil || next != restored {
+		t.Errorf("the second registration returned the error %v, and changed the cluster: %t, want no effect", err, next != restored)
 	}
 }

@@ -123,7 +123,8 @@ does not print that token. It also accepts a token that was revoked, which then 
 again.
 
 After a restore, the first token under a name of the backup takes the backup's
-limits, except for those that you pass.`,
+limits, unless you pass others. A value of 0 does not lift such a limit. To drop
+the backup's limits, first run "stockade token revoke NAME".`,
 		Example: `  (set -C; stockade token create shop --role sell > shop.token)
   stockade token create shop --role sell --from-file shop.token`,
 	}
@@ -207,6 +208,8 @@ file before the command can read a token from it.`,
 	return cmd
 }
 
+var errNoSuchToken = errors.New("does not exist")
+
 func findToken(cmd *cobra.Command, name string) (*api.Token, error) {
 	all, err := cli.FetchJSON[api.Tokens](cmd, admin.Request{Method: http.MethodGet, Path: tokensPath})
 	if err != nil {
@@ -217,7 +220,7 @@ func findToken(cmd *cobra.Command, name string) (*api.Token, error) {
 			return &all.Tokens[i], nil
 		}
 	}
-	return nil, fmt.Errorf(`token %q does not exist: run "stockade token list" to see all tokens`, name)
+	return nil, fmt.Errorf(`token %q %w: run "stockade token list" to see all tokens`, name, errNoSuchToken)
 }
 
 func newTokenListCommand() *cobra.Command {
@@ -233,6 +236,9 @@ func newTokenRevokeCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "revoke NAME", Short: "Revoke an API token", Args: cobra.ExactArgs(1)}
 	cmd.Long = `Revoke an API token immediately and permanently.
 
+After a restore, the command also drops the limits that the backup has under NAME,
+even if no token has been registered under that name.
+
 On a terminal, the command shows when the token was last used and asks for
 confirmation.`
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -241,11 +247,21 @@ confirmation.`
 	}
 	return cli.WithPreview(cli.WithAPIFlags(cmd), func(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
 		k, err := findToken(cmd, args[0])
+		if errors.Is(err, errNoSuchToken) && isRestoredCluster(cmd) {
+			fmt.Fprintf(w, "Token %s is not registered. If the restored backup has limits under that name, they will be dropped.\n", args[0])
+			return cli.Preview{Phrase: "revoke " + args[0], Document: &api.Token{Name: args[0]}}, nil
+		}
 		if err == nil {
 			fmt.Fprintf(w, "Token %s has the role %s. Last used: %s.\nRequests with this token will be rejected immediately. Clients that use it will need a new token.\n", k.Name, k.Role, formatLastUse(cmd, k))
 		}
 		return cli.Preview{Phrase: "revoke " + args[0], Document: k}, err
 	})
+}
+
+// isRestoredCluster reports whether the cluster is known to have loaded a backup.
+func isRestoredCluster(cmd *cobra.Command) bool {
+	cluster, err := cli.FetchClusterSettings(cmd)
+	return err == nil && cluster.RestoredBackupID != ""
 }
 
 // formatLastUse says when and from where a token was last used.
