@@ -46,4 +46,6 @@ func (o *ReenterOrder) Validate() []FieldError {
 type ReentryStatus struct {
 	// Complete is true if sales may resume. If it is false, resuming sales meets [ObjectionMissingOrders].
 	Complete bool `json:"complete"`
+	// HasGap is true if an incomplete re-entry has found a gap in its sources. See [Sales.HasReentryGap].
+	HasGap bool `json:"gap,omitzero"`
 }

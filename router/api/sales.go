@@ -11,6 +11,8 @@ type Sales struct {
 	// AwaitsReentry reports whether the cluster may lack orders after a restore. Resuming sales then meets
 	// [ObjectionMissingOrders].
 	AwaitsReentry bool `json:"awaits_reentry,omitzero"`
+	// HasReentryGap reports whether a re-entry has found a gap in its sources, which no later run has closed.
+	HasReentryGap bool `json:"reentry_gap,omitzero"`
 	// Version increases with every request to stop or resume sales. Send it in If-Match, so that a delayed request
 	// cannot override a newer one.
 	Version uint64 `json:"version,omitzero"`

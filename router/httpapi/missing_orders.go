@@ -32,6 +32,7 @@ func (c *call) checkMissingOrders() (isAllowed bool, err error) {
 // setReentryStatus handles PUT /v1/cluster/reenter/status.
 func setReentryStatus(c *call, body *api.ReentryStatus) error {
 	c.record.auditDetail = *body
-	change := clusterconfig.Change{Op: clusterconfig.SetReentryState, Sales: clusterconfig.SalesState{AwaitsReentry: !body.Complete}}
+	state := clusterconfig.SalesState{AwaitsReentry: !body.Complete, HasReentryGap: body.HasGap}
+	change := clusterconfig.Change{Op: clusterconfig.SetReentryState, Sales: state}
 	return c.writeNoContentOrFail(c.Router.ChangeCluster(c.ctx, change))
 }

@@ -44,6 +44,8 @@ type Report struct {
 	Paused []PausedSKU `json:"paused"`
 	// MayResume is true if sales can be resumed without an override.
 	MayResume bool `json:"may_resume"`
+	// HasEarlierGap is true if an earlier run has found a gap, and the sources of this run cannot show that it is closed.
+	HasEarlierGap bool `json:"earlier_gap,omitzero"`
 }
 
 // These kinds of unresolved lines were rejected by the cluster.
@@ -100,6 +102,7 @@ func (p *Plan) Apply(ctx context.Context, earlierIDs []OrderIDs) (*Report, []Ord
 		return cmp.Or(strings.Compare(a.Origin.File, b.Origin.File), cmp.Compare(a.Origin.Line, b.Origin.Line))
 	})
 	r.report.MayResume = !r.awaitsReentry
+	r.report.HasEarlierGap = r.hasEarlierGap()
 	return &r.report, r.mergeIDs(earlierIDs), nil
 }
 

@@ -172,6 +172,7 @@ func (c *fakeCluster) serve(r admin.Request) (any, *api.Problem) {
 		return serveBatch(body.Orders, c.reenter), nil
 	case api.ReentryStatus:
 		c.status.SalesStopped.AwaitsReentry = !body.Complete
+		c.status.SalesStopped.HasReentryGap = !body.Complete && (body.HasGap || c.status.SalesStopped.HasReentryGap)
 		return nil, nil
 	case api.EraseBuyerRequest:
 		return api.ErasedBuyer{}, c.erase(body.BuyerID)

@@ -41,6 +41,7 @@ type Plan struct {
 	unpaidBySKU map[string][]int
 
 	awaitedReentry   bool            // The cluster's api.Sales.AwaitsReentry before the run.
+	hadGap           bool            // The cluster's api.Sales.HasReentryGap before the run.
 	hasSafeReentry   bool            // The cluster has format.SafeReentry.
 	hasSeveralShards bool            // Several shards are active.
 	allowsBackorders map[string]bool // It has the SKUs of the missing orders that have a backorder limit.
@@ -69,6 +70,7 @@ func NewPlan(ctx context.Context, cluster API, changes *missing.Changes, now tim
 		progress:     progress,
 
 		awaitedReentry:   status.SalesStopped.AwaitsReentry,
+		hadGap:           status.SalesStopped.HasReentryGap,
 		hasSafeReentry:   format.Version(status.Format) >= format.SafeReentry,
 		hasSeveralShards: len(diagnose.ActiveShards(status)) > 1,
 	}

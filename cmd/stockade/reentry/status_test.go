@@ -49,3 +49,37 @@ func TestOnlyCompleteRunLetsSalesResume(t *testing.T) {
 		})
 	}
 }
+
+// TestListDoesNotCloseGap omits the event files from a second run, which therefore finds no gap.
+func TestListDoesNotCloseGap(t *testing.T) {
+	backup := raftfsm.BackupHeader{BackupID: 1, TakenAt: time.Now(), Shards: make([]raftfsm.ShardBackupInfo, 1)}
+	cluster := newFakeCluster(&backup, map[string]int64{"tee": 1})
+	cluster.status.Format = int(format.SafeReentry)
+	cluster.status.SalesStopped.AwaitsReentry = true
+	list := missing.Changes{ReachesPastBackup: true}
+	files := missing.Changes{ReachesPastBackup: true, CanShowGap: true}
+	filesWithGap := files
+	filesWithGap.Listed = []missing.Listed{{Kind: missing.KindGap}}
+	for _, run := range []struct {
+		name          string
+		changes       missing.Changes
+		wantMayResume bool
+	}{
+		{"files with a gap", filesWithGap, false},
+		{"only a list", list, false},
+		{"all files", files, true},
+		{"a further list", list, true},
+	} {
+		run.changes.Backup = backup
+		plan, err := NewPlan(t.Context(), cluster, &run.changes, time.Now(), new(Progress))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := plan.Apply(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		if mayResume := !cluster.status.SalesStopped.AwaitsReentry; mayResume != run.wantMayResume {
+			t.Errorf("after %s, the cluster lets sales resume: %t, want %t", run.name, mayResume, run.wantMayResume)
+		}
+	}
+}

@@ -3,16 +3,18 @@ package clusterconfig
 // A restored cluster considers the units of the missing orders available. A restore therefore stops all sales, and marks
 // the stop with SalesState.AwaitsReentry. The mark belongs to the stop, so it never affects a later one.
 
-// withReentryState applies a SetReentryState change.
-func (c *Cluster) withReentryState(awaitsReentry bool) (*Cluster, error) {
+// withReentryState applies a SetReentryState change. A gap stays on record for as long as the cluster awaits the re-entry.
+func (c *Cluster) withReentryState(awaitsReentry, foundGap bool) (*Cluster, error) {
+	hasGap := awaitsReentry && (foundGap || c.Sales.HasReentryGap)
 	switch {
-	case c.Sales.AwaitsReentry == awaitsReentry:
+	case c.Sales.AwaitsReentry == awaitsReentry && c.Sales.HasReentryGap == hasGap:
 		return c, nil
 	case !c.Sales.Generation.Stopped():
 		return nil, Reject(`cannot wait for a re-entry, because sales are not stopped: run "stockade cluster stop-sales" first`)
 	}
 	next := c.nextRevision(c.Members)
 	next.Sales.AwaitsReentry = awaitsReentry
+	next.Sales.HasReentryGap = hasGap
 	return next, nil
 }
 

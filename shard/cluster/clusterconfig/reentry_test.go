@@ -35,3 +35,24 @@ func TestResumeWaitsForReentry(t *testing.T) {
 		t.Error("a cluster that sells accepted the mark of a gap, want an error")
 	}
 }
+
+func TestGapStaysOnRecord(t *testing.T) {
+	var (
+		stop       = Change{Op: StopOrResumeSales, StopSales: true}
+		gap        = Change{Op: SetReentryState, Sales: SalesState{AwaitsReentry: true, HasReentryGap: true}}
+		incomplete = Change{Op: SetReentryState, Sales: SalesState{AwaitsReentry: true}}
+	)
+	for name, c := range map[string]struct {
+		last    Change
+		wantGap bool
+	}{
+		"another stop":        {stop, true},
+		"an incomplete run":   {incomplete, true},
+		"a complete re-entry": {Change{Op: SetReentryState}, false},
+		"the override":        {Change{Op: StopOrResumeSales, AllowsMissingOrders: true}, false},
+	} {
+		if got := applyAll(t, sampleCluster(), stop, incomplete, gap, c.last).Sales.HasReentryGap; got != c.wantGap {
+			t.Errorf("after %s, HasReentryGap is %t, want %t", name, got, c.wantGap)
+		}
+	}
+}

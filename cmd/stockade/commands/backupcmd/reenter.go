@@ -57,7 +57,7 @@ with --dry-run lists the gaps too, but exits with code 0.
 The command never resumes sales. "stockade cluster resume-sales" fails until a run
 has found changes after the backup, and no gap. The command cannot notice that the
 newest file is absent or shortened, so compare the end that it prints with your own
-records. Your own list does not move that end.
+records. Your own list does not move that end, and closes no gap.
 
 If the command is interrupted, run it again with the same files. It applies nothing
 twice. On a terminal, it first shows a preview and asks for confirmation.`,

@@ -27,6 +27,11 @@ const gapWarning = "THE FILES HAVE A GAP, so any SKU may lack orders. A gap paus
 const noLaterChangesWarning = "THE FILES HAVE NO CHANGE AFTER THE BACKUP, so all sales must stay stopped.\n" +
 	"Run the command again with newer files. If the backup lacks nothing, or no such files exist, run: " + resumeWithMissingOrders
 
+// earlierGapWarning explains a reentry.Report.HasEarlierGap.
+const earlierGapWarning = "AN EARLIER RUN HAS FOUND A GAP, which these files cannot close, so all sales must stay stopped.\n" +
+	"Run the command again with all files, including the missing ones. If they are lost, and you have listed the orders of that period,\n" +
+	"an administrator must run: " + resumeWithMissingOrders
+
 const resumeWithMissingOrders = "stockade cluster resume-sales --allow " + api.ObjectionMissingOrders
 
 // sourceEnd says from where on the files of a re-entry know nothing, and which of them may lack lines unnoticed.
@@ -214,6 +219,10 @@ func showReenterResult(w io.Writer, r *reenterResult) {
 	showPausedSKUs(w, r.Paused)
 	fmt.Fprintln(w)
 	if showGaps(w, listed) {
+		return
+	}
+	if r.HasEarlierGap {
+		fmt.Fprintln(w, earlierGapWarning)
 		return
 	}
 	if !r.MayResume {

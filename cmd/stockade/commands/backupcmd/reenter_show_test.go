@@ -77,3 +77,11 @@ func TestGapsAreShownInPart(t *testing.T) {
 		t.Errorf("the output is %q, want %d gaps and the number of the others", got, maxPreviewedItems)
 	}
 }
+
+func TestResultNamesEarlierGap(t *testing.T) {
+	var result strings.Builder
+	showReenterResult(&result, newReenterResult(&reentry.Report{HasEarlierGap: true}, new(missing.Changes), "ids.jsonl"))
+	if !strings.Contains(result.String(), "AN EARLIER RUN HAS FOUND A GAP") || strings.Contains(result.String(), "NO CHANGE") {
+		t.Errorf("the result is %q, want the earlier gap as the reason why sales stay stopped", result.String())
+	}
+}

@@ -37,6 +37,9 @@ type Changes struct {
 	// ReachesPastBackup is true if the sources have a change that the backup lacks, or the ends of "cluster recover". An empty
 	// or outdated file has no gap either, so only this field shows that the sources cover any time at all.
 	ReachesPastBackup bool
+	// CanShowGap is true if the sources have events that the backup lacks, or the ends of "cluster recover". Other lists
+	// never have a gap, whatever they omit.
+	CanShowGap bool
 	// EndsAt is the end of the shard whose sources end first. The sources can lack any change from that time on.
 	EndsAt api.Time
 	// MayLackNewShards is true if a split may have activated shards that have no line in the event files. A split has no event,

@@ -184,11 +184,15 @@ func comparePositions(a, b events.Position) int {
 	return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(a.NumberInEntry, b.NumberInEntry))
 }
 
+// canShowGap computes Changes.CanShowGap.
+func (c *collector) canShowGap() bool {
+	return c.recovered.ends != nil || slices.ContainsFunc(c.chains, func(each *chain) bool { return each.hasMissingEvents })
+}
+
 // reachesPastBackup computes Changes.ReachesPastBackup. An erasure in a list does not count, because the backup may have it.
 func (c *collector) reachesPastBackup() bool {
-	hasLaterEvents := slices.ContainsFunc(c.chains, func(each *chain) bool { return each.hasMissingEvents })
 	hasListedChange := slices.ContainsFunc(c.result.Listed, func(l Listed) bool { return len(l.SKUs) > 0 })
-	return c.recovered.ends != nil || hasLaterEvents || hasListedChange || len(c.result.Orders)+len(c.result.StockChanges) > 0
+	return c.canShowGap() || hasListedChange || len(c.result.Orders)+len(c.result.StockChanges) > 0
 }
 
 // noteTime records that the sources have all changes of a shard before a time. An item of a shop's list proves no such

@@ -317,6 +317,9 @@ func TestSourcesReachPastBackup(t *testing.T) {
 			if changes.ReachesPastBackup != c.want {
 				t.Errorf("ReachesPastBackup is %t, want %t", changes.ReachesPastBackup, c.want)
 			}
+			if hasLaterEvent := name == "a later unpaid reservation"; changes.CanShowGap != hasLaterEvent {
+				t.Errorf("CanShowGap is %t, want %t", changes.CanShowGap, hasLaterEvent)
+			}
 		})
 	}
 }

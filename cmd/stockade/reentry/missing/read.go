@@ -251,6 +251,7 @@ func (c *collector) finish() *Changes {
 	c.listGaps()
 	c.finishEnd()
 	c.result.ReachesPastBackup = c.reachesPastBackup()
+	c.result.CanShowGap = c.canShowGap()
 	slices.Sort(c.result.Unchecked)
 	slices.SortStableFunc(c.result.Listed, func(a, b Listed) int {
 		return cmp.Or(compareOrigins(a.Origin, b.Origin), cmp.Compare(a.Kind, b.Kind))
