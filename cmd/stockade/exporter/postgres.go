@@ -215,7 +215,7 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 			return Result{}, err
 		}
 	}
-	delivered := len(events)
+	delivered := events
 	shipped, events := splitShipmentsByTime(events)
 	shipments, err := p.rereadShippedOrders(ctx, shipped, events)
 	if err != nil {
@@ -238,8 +238,8 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 		return Result{}, err
 	}
 	p.cursor = after
-	p.batchLimit.recordSuccess(delivered, after)
-	return Result{Delivered: delivered}, nil
+	p.batchLimit.recordSuccess(delivered)
+	return Result{Delivered: len(delivered)}, nil
 }
 
 // commit runs a batch in one transaction, together with the statements that apply the events to lines, movements and

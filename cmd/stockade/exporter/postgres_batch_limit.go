@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
-	"stockade/router"
+	"stockade/router/api"
 )
 
 // A trigger or a statement_timeout can make a large transaction fail every time. The sink therefore halves its batches
@@ -27,13 +28,13 @@ func (l *batchLimit) recordFailure(batchSize int, err error) {
 	}
 }
 
-// recordSuccess raises the limit after a full batch that ends at a cursor. The limit stays during a snapshot, which would
-// start over after each timeout.
-func (l *batchLimit) recordSuccess(batchSize int, after string) {
-	if l.reduced == 0 || batchSize < l.reduced {
-		return
+// recordSuccess raises the limit after a full batch. The limit stays during a snapshot, which would start over after each
+// timeout. The old orders that follow a snapshot resume instead.
+func (l *batchLimit) recordSuccess(batch []api.Event) {
+	isOfSnapshot := func(e api.Event) bool {
+		return e.Type == api.EventSKU || e.Type == api.EventReservation && !e.Data.FromReceipt
 	}
-	if cursor := router.DecodeEventCursor(after); cursor == nil || !cursor.AwaitsSnapshot() {
+	if l.reduced > 0 && len(batch) >= l.reduced && !slices.ContainsFunc(batch, isOfSnapshot) {
 		l.reduced = min(l.reduced+l.reduced/batchGrowthDivisor+1, maxBatchEvents)
 	}
 }

@@ -3,9 +3,12 @@ package exporter
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"stockade/router/api"
 )
 
 func TestBatchLimit(t *testing.T) {
@@ -26,14 +29,18 @@ func TestBatchLimit(t *testing.T) {
 	expect("a transaction timeout", 250)
 	limit.recordFailure(1, context.DeadlineExceeded)
 	expect("the timeout of one event", 1)
-	limit.recordSuccess(1, cursorIn('a', 0))
-	expect("a full batch of a snapshot", 1)
-	limit.recordSuccess(1, cursorIn('a', 9))
-	expect("a full batch", 2)
-	limit.recordSuccess(1, cursorIn('a', 9))
+	batchOf := func(count int, eventType api.EventType) []api.Event {
+		return slices.Repeat([]api.Event{{Type: eventType, Cursor: recoveryCursorIn('a', 9)}}, count)
+	}
+	limit.recordSuccess(batchOf(1, api.EventSKU))
+	limit.recordSuccess(batchOf(1, api.EventReservation))
+	expect("full batches of a snapshot", 1)
+	limit.recordSuccess(batchOf(1, api.EventConfirmed))
+	expect("a full batch of the retained events before a snapshot", 2)
+	limit.recordSuccess(batchOf(1, api.EventConfirmed))
 	expect("a smaller batch", 2)
 	for range 100 {
-		limit.recordSuccess(limit.current(), cursorIn('a', 9))
+		limit.recordSuccess(batchOf(limit.current(), api.EventConfirmed))
 	}
 	expect("many full batches", maxBatchEvents)
 }
