@@ -127,9 +127,9 @@ func TestCommandsStopAtObjections(t *testing.T) {
 // expectPreviewsFailLike checks the dry run and the prompt of a command that has met an objection.
 func (s *objectionShop) expectPreviewsFailLike(rejected clitest.Result, command string) {
 	s.t.Helper()
-	for flag, want := range map[string]string{"": rejected.Stderr, " --json": s.run(command + " --json").Stderr} {
-		if got := s.run(command + " --dry-run" + flag); got.ExitCode != exitError || got.Stderr != want || got.Stdout == "" {
-			s.t.Errorf("--dry-run%s returned %+v, want a preview and the error %q", flag, got, want)
+	for flags, want := range map[string]string{"--dry-run": rejected.Stderr, "--dry-run --json": s.run(command + " --json").Stderr} {
+		if got := s.run(command + " " + flags); got.ExitCode != exitError || got.Stderr != want || got.Stdout == "" {
+			s.t.Errorf("%s returned %+v, want a preview and the error %q", flags, got, want)
 		}
 	}
 	output, err := runOnTerminal(s.t, "yes\n", s.args(command)...)
