@@ -582,3 +582,21 @@ func TestResumingAllSalesNamesDrawsDespiteAnOutage(t *testing.T) {
 		}
 	})
 }
+
+func TestImportRecognizesARestockByItsKey(t *testing.T) {
+	h := newHarness(t)
+	h.do("POST", "/v1/skus/mug/restock", `{"quantity":12}`, "Idempotency-Key: DN-30").wantStatus(http.StatusOK)
+	if s := h.importFile("delivery=dn-30", "sku,quantity\nmug,12\n"); s.Repeated != 1 || s.Refused != 0 {
+		t.Errorf("the import returned %+v, want a repeated delivery", s)
+	}
+	h.wantMugsOnHand("after both", 22)
+}
+
+func TestObjectionToADeliverySuggestsItsTimeFirst(t *testing.T) {
+	h := newHarness(t)
+	h.countMugs(10, h.moment())
+	p := h.do("POST", "/v1/skus/mug/restock?allow=none", `{"quantity":3}`, newKey()).wantProblem(http.StatusConflict, api.ObjectionMayBeCounted)
+	if options := p.Hint.Options; len(options) != 2 || options[0].Name != "happened_at" {
+		t.Errorf("the hint is %+v, want happened_at and then allow", options)
+	}
+}

@@ -16,7 +16,7 @@ import (
 var repeatedDatedRestockWarning = &api.ImportWarning{
 	Code: api.ImportWarningQuantityNotApplied,
 	Detail: "This delivery was already recorded under its reference, and keeps the time that it had then. " +
-		"If that time was wrong, undo the earlier import, and import the file again with a new reference.",
+		"If that time was wrong, count the SKUs again.",
 }
 
 // deliveryOf returns the delivery in a row, without its units. The parameter happened_at dates a row without a time, and

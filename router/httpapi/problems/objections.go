@@ -2,6 +2,7 @@ package problems
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 
 	"stockade/router/api"
@@ -63,5 +64,8 @@ func ForObjections(objections []api.Objection) *api.Problem {
 	p := New(codes[0], strings.Join(details, " ")+" If the change is intended, allow "+allow+".")
 	p.Objections = objections
 	p.Hint = api.NewHint("allow", allow)
+	if slices.Contains(codes, api.ObjectionMayBeCounted) { // A time is the safe way to continue, so it comes first.
+		p.Hint.Options = slices.Insert(p.Hint.Options, 0, api.HintOption{Name: "happened_at", Value: "TIME"})
+	}
 	return p
 }
