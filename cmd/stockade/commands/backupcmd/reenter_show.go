@@ -67,15 +67,13 @@ func (s sourceEnd) show(w io.Writer) {
 
 // showGaps lists the gaps among some lines, and reports whether there are any.
 func showGaps(w io.Writer, lines []missing.Listed) bool {
-	gaps := slices.DeleteFunc(slices.Clone(lines), func(l missing.Listed) bool { return !isGap(l) })
+	gaps := slices.DeleteFunc(slices.Clone(lines), func(l missing.Listed) bool { return !l.IsGap() })
 	if len(gaps) > 0 {
 		fmt.Fprintln(w, gapWarning)
 	}
 	showFirstItems(w, gaps, describeListedLine)
 	return len(gaps) > 0
 }
-
-func isGap(l missing.Listed) bool { return l.Kind == missing.KindGap }
 
 // showLostWaitlist lists the buyers who still expect an offer, or have one, that the cluster does not know.
 func showLostWaitlist(w io.Writer, entries []missing.WaitlistEntry) {
@@ -156,7 +154,7 @@ func (p *reenterPreview) show(w io.Writer) {
 		fmt.Fprintf(w, "\nIf the orders need their units, it cancels up to %s:\n", wording.Count(len(p.MayCancel), "unpaid reservation"))
 		showFirstItems(w, p.MayCancel, func(r *unpaidCart) string { return r.ID + ": " + cli.FormatCartLines(r.Lines) })
 	}
-	if lines := slices.DeleteFunc(slices.Clone(p.Unresolved), isGap); len(lines) > 0 {
+	if lines := slices.DeleteFunc(slices.Clone(p.Unresolved), missing.Listed.IsGap); len(lines) > 0 {
 		fmt.Fprintf(w, "\nIt cannot re-enter %s, and pauses each SKU that is named:\n", wording.Count(len(lines), "line"))
 		showFirstItems(w, lines, describeListedLine)
 	}
@@ -215,7 +213,7 @@ func showReenterResult(w io.Writer, r *reenterResult) {
 	for i := range r.Unresolved {
 		listed = append(listed, r.Unresolved[i].Listed)
 	}
-	showUnresolved(w, slices.DeleteFunc(slices.Clone(listed), isGap))
+	showUnresolved(w, slices.DeleteFunc(slices.Clone(listed), missing.Listed.IsGap))
 	showPausedSKUs(w, r.Paused)
 	fmt.Fprintln(w)
 	if showGaps(w, listed) {

@@ -12,7 +12,7 @@ import (
 
 // TestGapWarnsOfOverselling checks that an operator cannot mistake a gap for a line whose SKUs are paused.
 func TestGapWarnsOfOverselling(t *testing.T) {
-	for kind, wantWarning := range map[missing.Kind]bool{missing.KindGap: true, missing.KindCount: false} {
+	for kind, wantWarning := range map[missing.Kind]bool{missing.KindGap: true, missing.KindOtherCluster: true, missing.KindCount: false} {
 		changes := &missing.Changes{Listed: []missing.Listed{{Kind: kind}}}
 		report := &reentry.Report{Unresolved: []reentry.Unresolved{{Listed: changes.Listed[0]}}, MayResume: !wantWarning}
 		var preview, result strings.Builder

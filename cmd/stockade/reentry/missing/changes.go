@@ -53,8 +53,12 @@ type Changes struct {
 
 // HasGap reports whether the sources may lack changes from before their end.
 func (c *Changes) HasGap() bool {
-	return slices.ContainsFunc(c.Listed, func(l Listed) bool { return l.Kind == KindGap })
+	return slices.ContainsFunc(c.Listed, Listed.IsGap)
 }
+
+// IsGap reports whether the line stands for orders that no source supplies. Those of a later cluster, which was restored and
+// then lost too, took units of the same stock.
+func (l Listed) IsGap() bool { return l.Kind == KindGap || l.Kind == KindOtherCluster }
 
 // Origin identifies a line of a source.
 type Origin struct {

@@ -114,7 +114,7 @@ func (f *eventFile) skipForeignEvent(origin Origin, at api.Time) {
 	if f.firstOwn.Line > 0 && !f.hasListedForeign {
 		f.hasListedForeign = true
 		f.list(Listed{Origin: origin, Kind: KindOtherCluster, At: at,
-			Description: "the file continues with the events of another cluster, which were skipped"})
+			Description: "the file continues with the events of another cluster, which were skipped, so its orders and stock changes are missing"})
 	}
 }
 
