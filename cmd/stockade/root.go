@@ -82,6 +82,7 @@ func newRootCommand() *cobra.Command {
 	}
 	cli.AcceptYesFlag(root)
 	cli.UseDecimalIntegers(root)
+	cli.KeepEmptyItems(root)
 	cli.InstallUsageErrors(root)
 	return root
 }

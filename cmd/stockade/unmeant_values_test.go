@@ -34,6 +34,8 @@ func TestEmptyFlagSendsNothing(t *testing.T) {
 		"sku restock mug 5 --json --idempotency-key=",
 		"token create shop --role staff --sku-prefix=",
 		"token change shop --sku-prefix=",
+		"reservation ship r-1 --all --target " + strings.TrimPrefix(url, "http://") + " --target=",
+		"config print --types reservation.confirmed --types=",
 	} {
 		runCLI(t, strings.Split(command+" --ops-url "+url, " ")...).ExpectCodeAndStderr(t, exitUsage, " is empty")
 	}

@@ -23,7 +23,7 @@ func (f *allowFlag) String() string { return strings.Join(f.codes, ",") }
 // Type implements pflag.Value.
 func (*allowFlag) Type() string { return "codes" }
 
-// Set implements pflag.Value. It accepts the codes of other commands too, so that a script can pass one list to all of them.
+// Set implements pflag.Value. It accepts the command's own codes, and every code of the API's parameter allow.
 func (f *allowFlag) Set(list string) error {
 	for code := range strings.SplitSeq(list, ",") {
 		if code != api.AllowNone && !slices.Contains(api.ObjectionCodes(), code) && !slices.Contains(f.known, code) {

@@ -3,18 +3,18 @@ package cli
 import (
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"stockade/cmd/stockade/settings"
 )
 
 // This file handles the values of flags that are valid, but that the user probably did not mean.
 
 // mayBeEmptyAnnotation marks a flag whose empty value is meant.
 const mayBeEmptyAnnotation = "stockade_may_be_empty"
-
-// settingsThatMayBeEmpty have an empty value that removes a stored zone, or an inherited credential.
-var settingsThatMayBeEmpty = []string{"zone", "token", "certs"}
 
 // MarkEmptyAsReset declares that an empty value of each flag in flags is a documented reset.
 func MarkEmptyAsReset(flags *pflag.FlagSet) {
@@ -33,18 +33,46 @@ func AcceptEmpty(cmd *cobra.Command, names ...string) {
 // findEmptyFlags returns a usage error for each flag that is empty or has an empty item, as after an unset shell variable.
 func findEmptyFlags(cmd *cobra.Command) (slips []error) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
-		if f.Annotations[mayBeEmptyAnnotation] != nil || slices.Contains(settingsThatMayBeEmpty, f.Name) {
+		if f.Annotations[mayBeEmptyAnnotation] != nil || settings.MayBeEmpty(f.Name) {
 			return
 		}
 		items := []string{f.Value.String()}
-		if list, isList := f.Value.(pflag.SliceValue); isList {
+		if list, isList := f.Value.(interface{ GetSlice() []string }); isList {
 			items = list.GetSlice()
 		}
-		if len(items) == 0 || slices.Contains(items, "") {
+		if slices.Contains(items, "") {
 			slips = append(slips, UsageErrorf(cmd, "--%s is empty, perhaps because a shell variable is not set: pass a value, or omit the flag", f.Name))
 		}
 	})
 	return slips
+}
+
+// KeepEmptyItems makes the list flags of cmd and of all its subcommands keep an empty value for findEmptyFlags. By default,
+// pflag discards it.
+func KeepEmptyItems(cmd *cobra.Command) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if list, isList := f.Value.(pflag.SliceValue); isList {
+			f.Value = listValue{f.Value, list}
+			f.DefValue = strings.TrimPrefix(f.DefValue, "[]") // The help hides an empty list only for pflag's own types.
+		}
+	})
+	for _, sub := range cmd.Commands() {
+		KeepEmptyItems(sub)
+	}
+}
+
+// listValue is a list flag that keeps an empty value as an item.
+type listValue struct {
+	pflag.Value
+	pflag.SliceValue
+}
+
+// Set implements pflag.Value.
+func (v listValue) Set(text string) error {
+	if err := v.Value.Set(text); err != nil || text != "" {
+		return err
+	}
+	return v.Append("")
 }
 
 // UseDecimalIntegers makes the integer flags of cmd and of all its subcommands read 010 as ten. By default, pflag reads

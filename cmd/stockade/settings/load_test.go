@@ -78,3 +78,43 @@ func TestKubernetesServiceVariablesAreIgnored(t *testing.T) {
 		})
 	}
 }
+
+func TestEmptyFlagOverridesNoSetting(t *testing.T) {
+	const file = "otlp: http://collector\ngossip-allow: 10.0.0.0/8\ngossip-key-file: keys\nzone: east"
+	cmd := new(cobra.Command)
+	AddFlags(cmd, ForNode)
+	if err := cmd.ParseFlags([]string{
+		"--config", testfile.Write(t, "node.yaml", file),
+		"--otlp=", "--gossip-allow=", "--gossip-allow=", "--gossip-key-file=", "--zone=", "--join=a:1", "--join=",
+	}); err != nil {
+		t.Fatal(err)
+	}
+	s, _, err := LoadWithoutSlips(cmd.Flags(), ForNode)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range map[string]string{
+		"otlp": "http://collector", "gossip-allow": "10.0.0.0/8", "gossip-key-file": "keys", "zone": "", "join": "a:1",
+	} {
+		if got := s.Text(name); got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestConfigFlagLimitsInheritedAddresses(t *testing.T) {
+	for _, tc := range []struct{ file, inherited, want string }{
+		{"ops-url: http://staging:1", "http://production:1,http://staging:1", "http://staging:1"},
+		{"ops-url: [http://a:1, http://b:1]", "http://b:1,http://c:1,http://a:1", "http://b:1,http://a:1"},
+		{"ops: 127.0.0.1:8401", "https://localhost:8401", "https://localhost:8401"},
+		{"ops: 0.0.0.0:8401", "https://localhost:8401", "https://localhost:8401"},
+		{"ops-url: http://localhost:8401", "http://[::1]:8401", "http://[::1]:8401"},
+		{"ops: 127.0.0.1:8401", "https://localhost:8411", ""},
+		{"ops: 127.0.0.2:8401", "https://localhost:8401", ""},
+	} {
+		s, err := loadForCommand(t, "", []string{"STOCKADE_OPS_URL=" + tc.inherited}, "--config", testfile.Write(t, "cli.yaml", tc.file))
+		if got := s["ops-url"].Text; got != tc.want || (err != nil) != (tc.want == "") {
+			t.Errorf("for %s and %s, Load returned %q and %v, want %q", tc.file, tc.inherited, got, err, tc.want)
+		}
+	}
+}

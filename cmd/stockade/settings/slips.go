@@ -3,9 +3,11 @@ package settings
 import (
 	"errors"
 	"fmt"
+	"net"
 	"net/url"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/pflag"
 )
@@ -27,9 +29,12 @@ var ErrMonths = errors.New("must not have the unit M, which could mean months or
 
 var errOctal = errors.New("must not have leading zeros, because YAML reads it as an octal number: remove the zeros")
 
-// checkTargetConflict returns a SlipError if the file of an explicit --config and STOCKADE_OPS_URL have no address in common.
-// The variable would otherwise win over the file that the user has just named.
-func checkTargetConflict(flags *pflag.FlagSet, file, environment source) error {
+// MayBeEmpty reports whether the empty flag of a setting is meant. Such a flag removes a stored zone, or an inherited credential.
+func MayBeEmpty(name string) bool { return name == "zone" || name == "token" || name == "certs" }
+
+// limitTargetToFile keeps only the addresses of STOCKADE_OPS_URL that the file of an explicit --config also names. It returns
+// a SlipError if no address is left. The variable would otherwise win over the file that the user has just named.
+func limitTargetToFile(merged Values, flags *pflag.FlagSet, file, environment source) error {
 	inherited, isInherited := environment.values["ops-url"].(string)
 	if !isInherited || !flags.Changed(configFileKey) || flags.Changed("ops-url") {
 		return nil
@@ -42,21 +47,26 @@ func checkTargetConflict(flags *pflag.FlagSet, file, environment source) error {
 	} else {
 		return nil
 	}
-	inheritedHosts := hostsOf(inherited)
-	if slices.ContainsFunc(hostsOf(configured), func(host string) bool { return slices.Contains(inheritedHosts, host) }) {
-		return nil
+	shared := slices.DeleteFunc(splitList(inherited), func(inheritedURL string) bool {
+		return !slices.ContainsFunc(splitList(configured), func(fileURL string) bool { return addrOf(fileURL) == addrOf(inheritedURL) })
+	})
+	if len(shared) == 0 {
+		return SlipError{fmt.Errorf("the target is unclear, because %s and %s name different addresses: unset the variable, or pass --ops-url",
+			file.describeOrigin("ops-url"), environment.describeOrigin("ops-url"))}
 	}
-	return SlipError{fmt.Errorf("the target is unclear, because %s and %s name different addresses: unset the variable, or pass --ops-url",
-		file.describeOrigin("ops-url"), environment.describeOrigin("ops-url"))}
+	merged["ops-url"] = Value{Text: strings.Join(shared, ","), Origin: merged["ops-url"].Origin}
+	return nil
 }
 
-// hostsOf returns the host and port of each URL in a validated list.
-func hostsOf(urls string) []string {
-	var hosts []string
-	for _, item := range splitList(urls) {
-		if u, err := url.Parse(item); err == nil {
-			hosts = append(hosts, u.Host)
-		}
+// addrOf returns the host and port of a validated URL. It returns the same host for all usual names of the local machine.
+func addrOf(rawURL string) string {
+	u, err := url.Parse(rawURL)
+	if err != nil {
+		return rawURL
 	}
-	return hosts
+	host := strings.ToLower(u.Hostname())
+	if slices.Contains([]string{"127.0.0.1", "::1", "0.0.0.0", "::"}, host) {
+		host = "localhost"
+	}
+	return net.JoinHostPort(host, u.Port())
 }
