@@ -40,3 +40,18 @@ func TestComposeGivesEachServiceOnlyItsKey(t *testing.T) {
 		}
 	}
 }
+
+// TestComposeStartsAfterAddressIsRemoved runs the command of the certs service, on which all other services depend.
+func TestComposeStartsAfterAddressIsRemoved(t *testing.T) {
+	var compose struct {
+		Services map[string]struct{ Command []string }
+	}
+	if err := yaml.Unmarshal([]byte(testfile.Read(t, filepath.Join(deployDir, "container/compose.yml"))), &compose); err != nil {
+		t.Fatal(err)
+	}
+	command := compose.Services["certs"].Command
+	command[2] = t.TempDir()
+	runCLI(t, command...).ExpectCodeAndStderr(t, exitOK)
+	command[3] = "*=n1,n2,n3"
+	runCLI(t, command...).ExpectCodeAndStderr(t, exitOK)
+}

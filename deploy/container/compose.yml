@@ -56,7 +56,7 @@ x-router: &router
 services:
   certs:
     <<: *stockade
-    command: [certs, create, /certs, "*=n1,n2,n3,n4,n5", --router, "router=r1,r2", --router, prometheus]
+    command: [certs, create, /certs, "*=n1,n2,n3,n4,n5", --router, "router=r1,r2", --router, prometheus, --allow, dropped-address]
     healthcheck: {disable: true}
     # A new volume gets the owner of its mount point, so the image has these directories.
     volumes: ["certs:/certs", "node-certs:/certs/nodes", "router-certs:/certs/router", "prometheus-certs:/certs/prometheus"]
