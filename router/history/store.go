@@ -79,6 +79,7 @@ type Store struct {
 	hasLostProgress atomic.Bool // A corrupt file was replaced since the Recorder's last flush.
 
 	receiveMu      sync.RWMutex              // receiveBatch holds it for reading. It is acquired before all other locks.
+	isClosed       bool                      // receiveMu guards it.
 	receivedRowsAt atomic.Pointer[time.Time] // No response counts have arrived since then.
 
 	writeMu  sync.Mutex
@@ -154,6 +155,9 @@ func (s *Store) Close() error {
 	if s == nil {
 		return nil
 	}
+	s.receiveMu.Lock() // This waits for the batches that have arrived.
+	s.isClosed = true
+	s.receiveMu.Unlock()
 	return errors.Join(s.flushBuffer(), s.db.Load().Close())
 }
 

@@ -33,6 +33,9 @@ func (s *Store) receiveBatch(batch *Batch) error {
 	}
 	s.receiveMu.RLock()
 	defer s.receiveMu.RUnlock()
+	if s.isClosed {
+		return errors.New("history database is closed")
+	}
 	if len(batch.Series) > 0 {
 		s.receivedRowsAt.Store(new(time.Now()))
 	}

@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"testing"
 	"time"
@@ -85,5 +86,19 @@ func TestSmallBatchIsNotBuffered(t *testing.T) {
 	sendCatalogCounts(t, s, largeCatalogSeriesThreshold)
 	if rows := rowsOnDisk(t, s); len(rows) != 1 {
 		t.Errorf("the file has the rows %+v, want one row", rows)
+	}
+}
+
+// TestClosedStoreRejectsBatch uses a batch that an open store would only buffer.
+func TestClosedStoreRejectsBatch(t *testing.T) {
+	s, err := OpenStore(t.TempDir(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.receiveBatch(&Batch{Series: make([]Series, largeCatalogSeriesThreshold+1)}); err == nil {
+		t.Error("the closed store acknowledged a batch that it cannot save")
 	}
 }

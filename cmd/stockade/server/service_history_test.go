@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"io"
+	"log/slog"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -36,5 +37,25 @@ func TestStopRecordsRequestsInFlight(t *testing.T) {
 	s.salesHistoryRecorder.CountResponse("hat", "ok", time.Now())
 	if err := s.close(t.Context()); err != nil || node.requests.Load() != 1 {
 		t.Errorf("close returned %v after %d requests to the node, want nil and 1", err, node.requests.Load())
+	}
+}
+
+func TestHistoryClosesBeforeDirectoryIsUnlocked(t *testing.T) {
+	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
+	store, err := history.OpenStore(dir, log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := new(Service)
+	s.salesHistoryStore.Store(store)
+	startNextNode := func(context.Context) error {
+		next, err := history.OpenStore(dir, log)
+		if err != nil {
+			return err
+		}
+		return next.Close()
+	}
+	if err := s.closeHistoryAndNode(t.Context(), startNextNode); err != nil {
+		t.Errorf("the history was still open when the node closed: %v", err)
 	}
 }
