@@ -32,11 +32,12 @@ type Exporter struct {
 
 	mu      sync.Mutex
 	queued  []*tracepb.Span
-	dropped int
+	dropped int         // The number of dropped spans that have not been logged.
 	timer   *time.Timer // It starts the next export, and is nil if none is scheduled.
 
 	sendMu           sync.Mutex    // It serializes export requests, and guards the following fields.
 	lastExportFailed bool          // The last export failed.
+	lastStatus       int           // The status of the last response, or 0 if the last export got none.
 	backoff          time.Duration // The pause before the last retry, or 0 if the last export needed none.
 }
 
@@ -92,19 +93,23 @@ func (e *Exporter) export(ctx context.Context, mayRetry bool) {
 	e.sendMu.Lock()
 	defer e.sendMu.Unlock()
 	e.mu.Lock()
-	spans, dropped := e.queued, e.dropped
-	e.queued, e.dropped = nil, 0
+	spans := e.queued
+	e.queued = nil
 	e.mu.Unlock()
 
 	var err error
 	if len(spans) > 0 {
-		err = e.receiver.send(ctx, e.resource, spans)
-		e.logOutcome(err, dropped)
+		err = e.send(ctx, spans)
+	}
+	temporary, isTemporary := errors.AsType[*temporaryError](err)
+	willRetry := isTemporary && mayRetry
+	if !willRetry {
+		e.logDroppedSpans()
 	}
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if temporary, ok := errors.AsType[*temporaryError](err); ok && mayRetry {
+	if willRetry {
 		e.requeue(spans)
 		e.backoff = min(max(2*e.backoff, batchInterval), maxRetryDelay)
 		jitter := rand.N(e.backoff / 2) // All processes would otherwise retry together.
@@ -127,13 +132,23 @@ func (e *Exporter) requeue(spans []*tracepb.Span) {
 	e.queued = slices.Concat(spans, e.queued[:kept])
 }
 
-// logOutcome logs the first of consecutive failures, and the number of spans that did not fit into the queue.
-func (e *Exporter) logOutcome(err error, dropped int) {
-	if err != nil && !e.lastExportFailed {
+// send exports spans, and logs the first of consecutive failures with the same status. The caller holds sendMu.
+func (e *Exporter) send(ctx context.Context, spans []*tracepb.Span) error {
+	status, err := e.receiver.send(ctx, e.resource, spans)
+	if err != nil && (!e.lastExportFailed || status != e.lastStatus) {
 		e.log.Warn("cannot export traces; spans may be lost until the receiver accepts them (check --otlp)", "error", err)
 	}
-	if dropped > 0 && !e.lastExportFailed {
-		e.log.Warn("dropping spans because too many requests are sampled; lower the sampling rate in your clients", "spans_lost", dropped)
+	e.lastExportFailed, e.lastStatus = err != nil, status
+	return err
+}
+
+// logDroppedSpans logs the number of spans that did not fit into the queue since its last call.
+func (e *Exporter) logDroppedSpans() {
+	e.mu.Lock()
+	dropped := e.dropped
+	e.dropped = 0
+	e.mu.Unlock()
+	if dropped > 0 {
+		e.log.Warn("dropping spans because the queue is full; check the receiver, or lower the sampling rate in your clients", "spans_lost", dropped)
 	}
-	e.lastExportFailed = err != nil
 }

@@ -144,3 +144,40 @@ func TestReceiverPath(t *testing.T) {
 		}
 	}
 }
+
+func TestOverflowDuringOutageIsLogged(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		f := &fakeReceiver{responses: []*http.Response{nil, nil, nil}}
+		e := f.exportOneSpan("http://collector")
+		f.spansAfter(batchInterval)
+		endSpans(e, maxQueuedSpans+4)
+		f.spansAfter(2 * batchInterval)
+		endSpans(e, 2)
+		f.spansAfter(time.Hour)
+		if log := f.log.String(); !strings.Contains(log, "spans_lost=7\n") {
+			t.Errorf("the log has %q, want 7 lost spans", log)
+		}
+	})
+}
+
+func TestEachKindOfFailureIsLoggedOnce(t *testing.T) {
+	f := new(fakeReceiver)
+	for rejected := range int64(2) {
+		partial, err := proto.Marshal(&collectorpb.ExportTraceServiceResponse{
+			PartialSuccess: &collectorpb.ExportTracePartialSuccess{RejectedSpans: rejected + 1},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.responses = append(f.responses, newResponse(http.StatusOK, partial))
+	}
+	f.responses = append(f.responses, newResponse(http.StatusUnauthorized, nil), newResponse(http.StatusUnauthorized, nil))
+	e := f.exportOneSpan("http://collector")
+	for range f.responses {
+		endSpans(e, 1)
+		e.Flush(t.Context())
+	}
+	if log := f.log.String(); strings.Count(log, "rejected") != 1 || strings.Count(log, "Unauthorized") != 1 {
+		t.Errorf("the log has %q, want one partial rejection and one 401", log)
+	}
+}

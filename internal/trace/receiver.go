@@ -65,28 +65,28 @@ type temporaryError struct {
 	retryAfter time.Duration // It is 0 if the receiver has not asked for a pause.
 }
 
-// send exports spans. Its errors contain no secret of the URL.
-func (r *receiver) send(ctx context.Context, resource *resourcepb.Resource, spans []*tracepb.Span) error {
+// send exports spans, and returns the status of the response, or 0 if there was none. Its errors contain no secret of the URL.
+func (r *receiver) send(ctx context.Context, resource *resourcepb.Resource, spans []*tracepb.Span) (status int, _ error) {
 	body, err := proto.Marshal(&collectorpb.ExportTraceServiceRequest{ResourceSpans: []*tracepb.ResourceSpans{{
 		Resource: resource, ScopeSpans: []*tracepb.ScopeSpans{{Scope: &commonpb.InstrumentationScope{Name: "stockade"}, Spans: spans}},
 	}}})
 	if err != nil {
-		return fmt.Errorf("encode %d spans: %w", len(spans), err)
+		return 0, fmt.Errorf("encode %d spans: %w", len(spans), err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, r.url.String(), bytes.NewReader(body))
 	if err != nil {
-		return fmt.Errorf("cannot create a request for %s", withoutSecrets(r.url))
+		return 0, fmt.Errorf("cannot create a request for %s", withoutSecrets(r.url))
 	}
 	request.Header.Set("Content-Type", "application/x-protobuf")
 	response, err := r.client.Do(request)
 	if err != nil {
 		// The outer error has the URL with its user and query.
-		return &temporaryError{error: fmt.Errorf("%s did not respond: %w", withoutSecrets(r.url), errors.Unwrap(err))}
+		return 0, &temporaryError{error: fmt.Errorf("%s did not respond: %w", withoutSecrets(r.url), errors.Unwrap(err))}
 	}
 	defer func() { _ = response.Body.Close() }()
-	return r.checkResponse(response)
+	return response.StatusCode, r.checkResponse(response)
 }
 
 // checkResponse returns an error unless the receiver has accepted all spans.
