@@ -16,7 +16,7 @@ const quietTime = 1_000
 
 /** Starts a node at which the SKU tee is sold out, and which never responds to a wait for that SKU. */
 async function startNode() {
-  const node = { url: '', waits: 0, endedWaits: 0, server: http.createServer(respond) }
+  const node = { url: '', waits: 0, endedWaits: 0, batchedWaits: 0, server: http.createServer(respond) }
   async function respond(request, response) {
     const body = JSON.parse((await text(request)) || '{}')
     if (body.wait_ms && body.sku === 'tee') {
@@ -24,6 +24,7 @@ async function startNode() {
       request.socket.once('close', () => node.endedWaits++)
       return
     }
+    if (body.reservations?.some((item) => item.wait_ms)) node.batchedWaits++
     const results = body.reservations?.map(({ sku }) => (sku === 'tee' ? { status: 409, problem: soldOut } : { status: 201, reservation }))
     const isSoldOut = body.sku === 'tee'
     response.writeHead(isSoldOut ? 409 : 200, { 'Content-Type': 'application/json' })
@@ -47,6 +48,9 @@ test('waiting buyers of several clients block no other call', { timeout: 2 * tim
     const inStock = client.reserve({ sku: 'mug', quantity: 1, wait_ms: 30_000 })
     const others = await Promise.all([client.confirm('r-1'), inStock, fetch(node.url).then((response) => response.json())])
     assert.deepEqual(others, [reservation, reservation, reservation])
+    const [outcome] = await client.reserveBatch({ reservations: [{ sku: 'mug', quantity: 1, wait_ms: 30_000 }] })
+    assert.deepEqual(outcome.value, reservation)
+    assert.equal(node.batchedWaits, 1, 'the batch was sent only after its wait had ended')
     assert.equal(node.endedWaits, 0, 'the other calls ran only after a wait had timed out')
   } finally {
     leave.abort()

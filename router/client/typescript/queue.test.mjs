@@ -1,8 +1,19 @@
 // Tests the queues of the client in virtual time, with a stub for fetch. To run the tests: node queue.test.mjs
 import assert from 'node:assert/strict'
+import { createRequire } from 'node:module'
 import { test } from 'node:test'
 import { setImmediate as settle } from 'node:timers/promises'
-import { Stockade } from './stockade.cjs'
+
+/** @typedef {import('./stockade.cjs').Stockade} Stockade */
+/** @type {typeof import('./stockade.cjs').Stockade} */
+let Stockade = loadClient()
+
+/** Loads a new copy of the client. On Bun, the waits that earlier tests left open would count toward the limit of the process. */
+function loadClient() {
+  const require = createRequire(import.meta.url)
+  delete require.cache[require.resolve('./stockade.cjs')]
+  return require('./stockade.cjs').Stockade
+}
 
 /**
  * @typedef {object} HeldRequest
@@ -33,6 +44,7 @@ class Runtime {
 
   /** @param {import('node:test').TestContext} context */
   constructor({ mock }) {
+    Stockade = loadClient()
     mock.method(Date, 'now', () => this.#now)
     mock.method(performance, 'now', () => this.#now)
     mock.method(globalThis, 'setTimeout', (/** @type {(value: unknown) => void} */ callback, delay = 0, value = undefined) => {
