@@ -110,11 +110,15 @@ func continueFile(t *testing.T, cluster *exporter.APICluster, path string) {
 }
 
 // continueWebhook checks that the exporter delivers the event that the endpoint had rejected, and all later ones.
+// The endpoint has another port than it had for the release, so the exporter starts as it does for one that has moved.
 func continueWebhook(t *testing.T, cluster *exporter.APICluster, dir string, endpoint *webhookEndpoint) {
 	recorded := testfile.Read(t, filepath.Join(dir, webhookAccepted))
 	sink := &exporter.Webhook{
 		URL: endpoint.url, StateFile: filepath.Join(dir, webhookStateFile), Log: exportLog(t),
 		SecretsFile: testfile.Write(t, "secrets", client.NewWebhookSecret()),
+	}
+	if owner, _ := os.ReadFile(sink.StateFile + ".lock"); len(owner) > 0 { // Only later releases recorded the URL.
+		sink.InitialCursor, _, _ = strings.Cut(testfile.Read(t, sink.StateFile), "\n")
 	}
 	exportUntil(t, cluster, sink, func() error {
 		accepted, _ := endpoint.received()
