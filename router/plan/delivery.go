@@ -10,7 +10,7 @@ import (
 // second time, unless its own time shows that the count includes it. The initial stock of a SKU is a count too.
 
 const (
-	// recentCreationAge is how long after its creation a delivery of a SKU's whole stock is taken for a repetition.
+	// recentCreationAge is the age of a SKU up to which a delivery of its whole stock is taken for a duplicate.
 	recentCreationAge = 24 * time.Hour
 	// creationTolerance covers the difference between the clocks of the shards, for a delivery that follows the creation at once.
 	creationTolerance = 5 * time.Second
