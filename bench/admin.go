@@ -10,8 +10,9 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"stockade/router/api"
 )
@@ -99,14 +100,18 @@ func (a *adminClient) importSKUs(ctx context.Context, rows csvBody) error {
 
 // restock adds units to the SKUs of a run. It is idempotent.
 func (a *adminClient) restock(ctx context.Context, skus []string, units int64, key string) error {
-	return forEachParallel(len(skus), func(i int) error {
-		return a.do(ctx, adminRequest{
-			method:         http.MethodPost,
-			path:           skuPath(skus[i], "/restock"),
-			idempotencyKey: key,
-			body:           api.RestockRequest{Quantity: units, Reference: "benchmark"},
+	requests := newAdminGroup()
+	for _, sku := range skus {
+		requests.Go(func() error {
+			return a.do(ctx, adminRequest{
+				method:         http.MethodPost,
+				path:           skuPath(sku, "/restock"),
+				idempotencyKey: key,
+				body:           api.RestockRequest{Quantity: units, Reference: "benchmark"},
+			})
 		})
-	})
+	}
+	return requests.Wait()
 }
 
 // removeAvailableStock removes the available units of the SKUs, which would otherwise dwarf the real stock in the
@@ -114,46 +119,38 @@ func (a *adminClient) restock(ctx context.Context, skus []string, units int64, k
 func (a *adminClient) removeAvailableStock(skus []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), finalSKUPassTimeout(len(skus)))
 	defer cancel()
-	_ = forEachParallel(len(skus), func(i int) error {
-		var sku api.SKU
-		if err := a.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(skus[i], "?consistency=strong"), result: &sku}); err != nil {
-			return err
-		}
-		adjustment := api.AdjustRequest{Delta: -(sku.Available + sku.InTransit), Reason: "benchmark"}
-		return a.do(ctx, adminRequest{method: http.MethodPost, path: skuPath(skus[i], "/adjust"), idempotencyKey: skus[i] + "-empty", body: adjustment})
-	})
+	requests := newAdminGroup()
+	for _, name := range skus {
+		requests.Go(func() error {
+			var sku api.SKU
+			if err := a.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(name, "?consistency=strong"), result: &sku}); err != nil {
+				return err
+			}
+			adjustment := api.AdjustRequest{Delta: -(sku.Available + sku.InTransit), Reason: "benchmark"}
+			return a.do(ctx, adminRequest{method: http.MethodPost, path: skuPath(name, "/adjust"), idempotencyKey: name + "-empty", body: adjustment})
+		})
+	}
+	_ = requests.Wait()
 }
 
 func (a *adminClient) getAudits(ctx context.Context, skus []string) ([]api.Audit, error) {
 	all := make([]api.Audit, len(skus))
-	return all, forEachParallel(len(skus), func(i int) error {
-		return a.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(skus[i], "/audit"), result: &all[i]})
-	})
+	requests := newAdminGroup()
+	for i, sku := range skus {
+		requests.Go(func() error {
+			return a.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(sku, "/audit"), result: &all[i]})
+		})
+	}
+	return all, requests.Wait()
 }
 
 func skuPath(sku, suffix string) string { return "/v1/skus/" + api.SKUSegment(sku) + suffix }
 
-// forEachParallel calls f concurrently for each number from 0 to n-1, and returns the first error.
-func forEachParallel(n int, f func(i int) error) error {
-	var mu sync.Mutex
-	var wait sync.WaitGroup
-	var first error
-	permits := make(chan struct{}, adminConcurrency)
-	for i := range n {
-		permits <- struct{}{}
-		wait.Go(func() {
-			defer func() { <-permits }()
-			if err := f(i); err != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				if first == nil {
-					first = err
-				}
-			}
-		})
-	}
-	wait.Wait()
-	return first
+// newAdminGroup returns a group that sends at most adminConcurrency requests at once.
+func newAdminGroup() *errgroup.Group {
+	requests := new(errgroup.Group)
+	requests.SetLimit(adminConcurrency)
+	return requests
 }
 
 // csvBody is a request body in CSV format.

@@ -1,22 +1,14 @@
 package router
 
-import (
-	"cmp"
-	"sync"
-)
+import "golang.org/x/sync/errgroup"
 
-// InParallel calls do for each index below n, with at most limit calls running concurrently. It returns the error
-// with the lowest index.
+// InParallel calls do for each index below n, with at most limit calls running concurrently. It makes every call, even
+// after a failure, and returns the error that occurred first.
 func InParallel(limit, n int, do func(i int) error) error {
-	errs, slots := make([]error, n), make(chan struct{}, limit)
-	var wg sync.WaitGroup
+	var calls errgroup.Group
+	calls.SetLimit(limit)
 	for i := range n {
-		slots <- struct{}{}
-		wg.Go(func() {
-			errs[i] = do(i)
-			<-slots
-		})
+		calls.Go(func() error { return do(i) })
 	}
-	wg.Wait()
-	return cmp.Or(errs...)
+	return calls.Wait()
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/errgroup"
 
-	"stockade/internal/concurrent"
 	"stockade/router/api"
 )
 
@@ -160,14 +160,19 @@ func (p *Postgres) correctOrders(ctx context.Context, orders []changedOrder, ret
 func (p *Postgres) readOrders(ctx context.Context, orders []changedOrder) (found []*api.Reservation, missing []changedOrder, err error) {
 	states := make([]*api.Reservation, len(orders))
 	isMissing := make([]bool, len(orders))
-	err = concurrent.ForEach(ctx, maxConcurrentReads, len(orders), func(ctx context.Context, i int) (err error) {
-		states[i], err = p.Cluster.Reservation(ctx, orders[i].ID)
-		isMissing[i] = states[i] == nil && err == nil
-		if isForbidden(err) { // The event stream omits this order too.
-			return nil
-		}
-		return err
-	})
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(maxConcurrentReads)
+	for i := range orders {
+		reads.Go(func() (err error) {
+			states[i], err = p.Cluster.Reservation(ctx, orders[i].ID)
+			isMissing[i] = states[i] == nil && err == nil
+			if isForbidden(err) { // The event stream omits this order too.
+				return nil
+			}
+			return err
+		})
+	}
+	err = reads.Wait()
 	for i, r := range states {
 		switch {
 		case isMissing[i]:

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/errgroup"
 
-	"stockade/internal/concurrent"
 	"stockade/router"
 	"stockade/router/api"
 )
@@ -111,14 +111,18 @@ func (p *Postgres) findOmittedSKUs(ctx context.Context, events []api.Event, afte
 	}
 	p.snapshotSKUs = nil
 	isDeleted := make([]bool, len(unseen))
-	err = concurrent.ForEach(ctx, maxConcurrentReads, len(unseen), func(ctx context.Context, i int) (err error) {
-		sku := unseen[i]
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(maxConcurrentReads)
+	for i, sku := range unseen {
 		if p.charset != nil {
 			sku = UnescapeSKU(sku)
 		}
-		isDeleted[i], err = p.Cluster.LacksSKU(ctx, sku)
-		return err
-	})
+		reads.Go(func() (err error) {
+			isDeleted[i], err = p.Cluster.LacksSKU(ctx, sku)
+			return err
+		})
+	}
+	err = reads.Wait()
 	now := api.TimeOf(time.Now())
 	var deletions []api.Event
 	for i, sku := range unseen {
