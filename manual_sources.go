@@ -18,9 +18,11 @@ package stockade
 import "embed"
 
 // ManualSources holds the directory docs, and the files that its pages link to, by their paths in the repository.
+// It omits docs/contributing, because those pages are about the source code.
 // Directories with a go.mod of their own, such as deploy/kubernetes, cannot be embedded.
 //
-//go:embed docs/*.md docs/*/*.md docs/*/*.svg docs/console-light.png CHANGELOG.md SECURITY.md
+//go:embed docs/*.md docs/console-light.png CHANGELOG.md SECURITY.md
+//go:embed docs/evaluating docs/guides docs/operations docs/reference docs/runbooks docs/selling docs/staff
 //go:embed bench/*.md tests/README.md tests/model/README.md router/OVERLOAD.md router/httpapi/openapi.json
 //go:embed router/client/README.md router/client/php/README.md router/client/python/README.md router/client/typescript/README.md
 //go:embed deploy/container/compose.yml deploy/haproxy/haproxy.cfg deploy/nginx/stockade.conf deploy/systemd/*.service deploy/systemd/*.timer

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Prints the version of the current commit. "Releases" in RECIPES.md has the rules, and scripts/version_test.go tests them.
+# Prints the version of the current commit. docs/contributing/releases.md has the rules, and scripts/version_test.go tests them.
 #
 # Package managers compare versions and not contents, so each commit needs a higher version than its ancestors.
 # X.Y.Z-alpha.N is a pre-release for npm, Composer and Helm. nFPM converts it to X.Y.Z~alpha.N, and pip to X.Y.ZaN.

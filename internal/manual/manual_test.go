@@ -9,7 +9,7 @@ func TestAdjustLinks(t *testing.T) {
 		{"docs/guides/a.md", "[all\nchanges](../../CHANGELOG.md#top)", "[all\nchanges](../CHANGELOG.md#top)"},
 		{"bench/README.md", "[`a[0]`](../docs/api.md)", "[`a[0]`](../api.md)"},
 		{"docs/a.md", "[Here](#here), [Go](https://go.dev/x)", "[Here](#here), [Go](https://go.dev/x)"},
-		{"docs/a.md", "[Recipes](../RECIPES.md#x)", "Recipes (`RECIPES.md` in the source repository)"},
+		{"docs/a.md", "[Recipes](contributing/recipes.md#x)", "Recipes (`docs/contributing/recipes.md` in the source repository)"},
 		{"docs/a.md", "[`chart/values.yaml`](../deploy/kubernetes/chart/values.yaml)", "`deploy/kubernetes/chart/values.yaml` (in the source repository)"},
 		{"CHANGELOG.md", "[Overview](README.md)", "Overview (`README.md` in the source repository)"}, // This is not docs/README.md.
 		{"docs/a.md", "```\nhandlers[name](request)\n```", "```\nhandlers[name](request)\n```"},

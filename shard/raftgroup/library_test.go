@@ -14,7 +14,8 @@ import (
 )
 
 // These tests run hashicorp/raft without any of Stockade's corrections. They check the behavior that lagging_voter.go and
-// lost_leader.go correct, and the behavior that makes those corrections safe. RECIPES.md says what to do if one fails.
+// lost_leader.go correct, and the behavior that makes those corrections safe.
+// docs/contributing/recipes.md says what to do if one fails.
 
 func TestLibraryVersionIsReviewed(t *testing.T) {
 	versionIn := func(path string) string {
@@ -25,7 +26,7 @@ func TestLibraryVersionIsReviewed(t *testing.T) {
 		return match[1]
 	}
 	if used, reviewed := versionIn("../../go.mod"), versionIn("DESIGN.md"); used != reviewed {
-		t.Errorf("go.mod has hashicorp/raft %s, but DESIGN.md describes %s; follow \"Update the Raft library\" in RECIPES.md", used, reviewed)
+		t.Errorf("go.mod has hashicorp/raft %s, but DESIGN.md describes %s; follow \"Update the Raft library\" in docs/contributing/recipes.md", used, reviewed)
 	}
 }
 

@@ -51,7 +51,7 @@ func TestInstalledManualHasNoBrokenLinks(t *testing.T) {
 // TestUsersNeedNoRepository finds pages of the directory docs that link to a file which the manual omits.
 func TestUsersNeedNoRepository(t *testing.T) {
 	// Contributors have the repository, and the Helm chart is released separately.
-	mayBeOmitted := []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "RECIPES.md", "DESIGN.md", "deploy/kubernetes/"}
+	mayBeOmitted := []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "docs/contributing/", "DESIGN.md", "deploy/kubernetes/"}
 	omitted := regexp.MustCompile(`<code>([^<]*)</code> \(?in the source repository\)`)
 	_, pages := installPages(t)
 	for name, html := range pages {
