@@ -146,7 +146,8 @@ export async function request(method, path, {body, headers = {}, signal} = {}) {
   for (let tries = 1; ; tries++) {
     const token = sessionStorage.getItem('token');
     const all = {Accept: 'application/json', ...headers};
-    if (token) all.Authorization = `Bearer ${token}`;
+    // A header cannot contain characters such as curly quotes. No valid token has them, so the server rejects the result.
+    if (token) all.Authorization = `Bearer ${token.replace(/[^ -~]/g, '?')}`;
     if (body !== undefined && !all['Content-Type']) all['Content-Type'] = 'application/json';
     const answer = await fetch(path, {method, headers: all, signal, body: typeof body === 'object' && !(body instanceof Blob) ? JSON.stringify(body) : body});
     if (answer.ok) return answer;
@@ -160,6 +161,7 @@ export async function request(method, path, {body, headers = {}, signal} = {}) {
     if (no.code === 'idempotency-key-reused') {
       no.message = 'This dialog has already sent a change. Close it, and check the stock before you try again.';
     }
+    if (answer.status === 401) dispatchEvent(new Event('unauthorized'));
     const other = answer.status === 401 ? (token ? 'The token was not accepted. It may be mistyped, expired or revoked.' : '') : no.code === 'forbidden' && method !== 'GET' ? no.message : null;
     if (other === null || !await askToken(other)) throw no;
   }
