@@ -1,0 +1,29 @@
+package shardrpc
+
+import (
+	"fmt"
+	"testing"
+
+	"stockade/allocator"
+)
+
+func TestSpellingSetMatchesAllSpellingsAndFewOtherSKUs(t *testing.T) {
+	const count = 10_000
+	folded := make(map[string]bool)
+	for i := range count {
+		folded[FoldSKU(fmt.Sprint("Mug-", i))] = true
+	}
+	set := NewSpellingSet(folded)
+	unrelated := 0
+	for i := range count {
+		if spelling := allocator.SKU(fmt.Sprint("00ＭUG-", i)); !set.Matches(spelling) {
+			t.Fatalf("the set does not match %s", spelling)
+		}
+		if set.Matches(allocator.SKU(fmt.Sprint("Mug-", count+i))) {
+			unrelated++
+		}
+	}
+	if unrelated > count/20 {
+		t.Errorf("the set matches %d of %d unrelated SKUs, want at most 5%%", unrelated, count)
+	}
+}
