@@ -280,6 +280,11 @@ export interface BulkResult {
    */
   deleted?: number
   /**
+   * The number of SKUs in `refused` that an undo would still change, for example by pausing them. Present only in the
+   * dry run of an undo, if there are any.
+   */
+  partly_reverted?: number
+  /**
    * The number of reserved or sold units that are missing because a negative `delta` or an undo has removed them. A dry
    * run predicts the number. Absent if there are none.
    */
@@ -2468,7 +2473,7 @@ export interface ChangeSkusRequest {
   paused?: boolean | undefined
   /**
    * A policy update for each SKU, as a JSON merge patch. It accepts the fields of `PATCH /v1/skus/{sku}` except
-   * `components`, `metadata` and `tracked`. A `sale_starts_at` more than a minute in the past is rejected.
+   * `components`, `metadata` and `tracked`.
    */
   rules?: Record<string, unknown> | undefined
   /** The number of units to add to each SKU, or a negative number to remove units. Requires an `Idempotency-Key`. */
@@ -2741,7 +2746,8 @@ export class Stockade {
    * confirmed or canceled. Read `status_now` for the current state. If the request is rejected, you can try again with
    * the same key.
    *
-   * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
+   * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`. Do not start your own keys with
+   * `pt_`, because that prefix marks a purchase token.
    *
    * **Replays.** A replay normally has the original response plus `status_now`. If the reservation has been changed
    * with `/change`, the replay has the current cart and buyer. If the reservation has been confirmed, the replay has
@@ -2859,7 +2865,8 @@ export class Stockade {
    * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
    *
    * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys are
-   * kept for the retention period (15 minutes by default).
+   * kept for the retention period (15 minutes by default). A later retry could overwrite a newer cart, unless you send
+   * `If-Match`. A retry must have the same `If-Match` as the first attempt.
    *
    * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
    * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
@@ -2894,7 +2901,8 @@ export class Stockade {
    * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
    *
    * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys are
-   * kept for the retention period (15 minutes by default).
+   * kept for the retention period (15 minutes by default). A later retry could overwrite a newer cart, unless you send
+   * `If-Match`. A retry must have the same `If-Match` as the first attempt.
    *
    * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
    * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
@@ -2926,10 +2934,10 @@ export class Stockade {
    * minutes by default), because Stockade then purges the reservation. A waitlist entry that expired without an offer
    * can never be confirmed.
    *
-   * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again, unless all units have
-   * since been returned. Once a confirmation has failed with `reservation-expired`, all later attempts fail too, even
-   * if units become available. If a late confirmation fails because the SKU is paused, you can retry when the sale
-   * resumes.
+   * **Idempotency.** No key is needed. Retry with the same `lines` and `If-Match`. Retrying a successful confirmation
+   * returns 200 again, unless all units have since been returned. Once a confirmation has failed with
+   * `reservation-expired`, all later attempts fail too, even if units become available. If a late confirmation fails
+   * because the SKU is paused, you can retry when the sale resumes.
    */
   confirm(id: string, request?: Omit<ConfirmRequest, 'id'>): Promise<Reservation>
   /**
@@ -2952,10 +2960,10 @@ export class Stockade {
    * minutes by default), because Stockade then purges the reservation. A waitlist entry that expired without an offer
    * can never be confirmed.
    *
-   * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again, unless all units have
-   * since been returned. Once a confirmation has failed with `reservation-expired`, all later attempts fail too, even
-   * if units become available. If a late confirmation fails because the SKU is paused, you can retry when the sale
-   * resumes.
+   * **Idempotency.** No key is needed. Retry with the same `lines` and `If-Match`. Retrying a successful confirmation
+   * returns 200 again, unless all units have since been returned. Once a confirmation has failed with
+   * `reservation-expired`, all later attempts fail too, even if units become available. If a late confirmation fails
+   * because the SKU is paused, you can retry when the sale resumes.
    */
   confirm(request: ConfirmRequest): Promise<Reservation>
 
@@ -3451,6 +3459,9 @@ export class Stockade {
    * The token expires after 10 minutes by default. This lifetime is two thirds of the cluster's retention period
    * (`--retention`). A token does not set units aside.
    *
+   * Replace a token that gets `purchase-token-required` or `idempotency-key-expired`, whatever the kind of the error. A
+   * token that has expired, comes from another cluster or predates a restore never becomes valid.
+   *
    * **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid for
    * another reservation, so give each visitor only one token.
    */
@@ -3614,7 +3625,8 @@ export class Stockade {
    *   condition.
    * - The SKU is not a component of a bundle.
    *
-   * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
+   * **Idempotency.** No key is needed. Retrying a successful deletion returns 404. The deletion discards the keys that
+   * are scoped to the SKU, except those of shipments by time and of resets.
    */
   deleteSku(sku: string, request?: Omit<DeleteSkuRequest, 'sku'>): Promise<void>
   /**
@@ -3632,7 +3644,8 @@ export class Stockade {
    *   condition.
    * - The SKU is not a component of a bundle.
    *
-   * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
+   * **Idempotency.** No key is needed. Retrying a successful deletion returns 404. The deletion discards the keys that
+   * are scoped to the SKU, except those of shipments by time and of resets.
    */
   deleteSku(request: DeleteSkuRequest): Promise<void>
 
@@ -4205,13 +4218,14 @@ export class Stockade {
    * node has disconnected or connected, and have an empty `who`.
    *
    * In a list for one SKU, an import has the old and the new `on_hand`, and the settings that it applied. The old
-   * `on_hand` is that of the start of the import. A batch of counts has only the new `on_hand`. An inventory count that
-   * you send through the API is also listed if it confirms the stock.
+   * `on_hand` is that of the start of the import. If those values do not show a delivery, for example because a count
+   * includes it, `after` has its quantity as `received`. A batch of counts has only the new `on_hand`. An inventory
+   * count that you send through the API is also listed if it confirms the stock.
    *
    * The `detail` of a request for many SKUs describes the whole request, such as its `delta`. It also has these fields:
    *
    * - `changed` is the number of changed SKUs, and `skus` names the first 100. An import also gives the number of
-   *   created SKUs.
+   *   created SKUs, and has `inventory_count` if it is a count.
    * - `refused` is the number of rejected SKUs. It omits the rows that `stockade sku import` rejected without sending
    *   them.
    * - `outcome_unknown` is the number of SKUs that timed out, and may or may not have been changed. They count in

@@ -28,7 +28,7 @@ namespace Stockade;
  * @phpstan-type Bucket array{shard: int, available: int, reserved: int, committed: int}
  * @phpstan-type BulkReason array{code: ProblemCode, sku: string, detail: string, count: int}
  * @phpstan-type BulkRejection array{sku: string, code: ProblemCode, detail: string}
- * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, shipments?: ShipmentReport, recent_counts?: RecentCounts, included_in_count?: int, untimed_counts?: int, warning?: string, objections?: list<Objection>, unchecked?: bool, divergence?: string, old_waitlist?: string, waitlist_entries?: int, pending_shards?: list<int>, last_count?: LastCount, unshipped_units?: int}
+ * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, partly_reverted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, shipments?: ShipmentReport, recent_counts?: RecentCounts, included_in_count?: int, untimed_counts?: int, warning?: string, objections?: list<Objection>, unchecked?: bool, divergence?: string, old_waitlist?: string, waitlist_entries?: int, pending_shards?: list<int>, last_count?: LastCount, unshipped_units?: int}
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
  * @phpstan-type ClearedWaitlist array{sku: string, canceled: int, effective_at?: string, pending_shards?: list<int>, warning?: string}
@@ -156,7 +156,8 @@ class Stockade extends Client
      * confirmed or canceled. Read `status_now` for the current state. If the request is rejected, you can try again
      * with the same key.
      *
-     * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
+     * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`. Do not start your own keys with
+     * `pt_`, because that prefix marks a purchase token.
      *
      * **Replays.** A replay normally has the original response plus `status_now`. If the reservation has been changed
      * with `/change`, the replay has the current cart and buyer. If the reservation has been confirmed, the replay has
@@ -328,7 +329,8 @@ class Stockade extends Client
      * To avoid overwriting a concurrent change, send the revision that you read as `If-Match`.
      *
      * **Idempotency.** An `Idempotency-Key` is required. Use a different key for each change to the reservation. Keys
-     * are kept for the retention period (15 minutes by default).
+     * are kept for the retention period (15 minutes by default). A later retry could overwrite a newer cart, unless you
+     * send `If-Match`. A retry must have the same `If-Match` as the first attempt.
      *
      * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
      * under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
@@ -383,10 +385,10 @@ class Stockade extends Client
      * minutes by default), because Stockade then purges the reservation. A waitlist entry that expired without an offer
      * can never be confirmed.
      *
-     * **Idempotency.** No key is needed. Retrying a successful confirmation returns 200 again, unless all units have
-     * since been returned. Once a confirmation has failed with `reservation-expired`, all later attempts fail too, even
-     * if units become available. If a late confirmation fails because the SKU is paused, you can retry when the sale
-     * resumes.
+     * **Idempotency.** No key is needed. Retry with the same `lines` and `If-Match`. Retrying a successful confirmation
+     * returns 200 again, unless all units have since been returned. Once a confirmation has failed with
+     * `reservation-expired`, all later attempts fail too, even if units become available. If a late confirmation fails
+     * because the SKU is paused, you can retry when the sale resumes.
      *
      * @param string $id The ID of the reservation.
      * @param list<Line>|null $lines The units to sell, if the buyer takes only part of the reservation. All other units
@@ -962,6 +964,9 @@ class Stockade extends Client
      * The token expires after 10 minutes by default. This lifetime is two thirds of the cluster's retention period
      * (`--retention`). A token does not set units aside.
      *
+     * Replace a token that gets `purchase-token-required` or `idempotency-key-expired`, whatever the kind of the error.
+     * A token that has expired, comes from another cluster or predates a restore never becomes valid.
+     *
      * **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid for
      * another reservation, so give each visitor only one token.
      *
@@ -1251,7 +1256,8 @@ class Stockade extends Client
      *   this condition.
      * - The SKU is not a component of a bundle.
      *
-     * **Idempotency.** No key is needed. Retrying a successful deletion returns 404.
+     * **Idempotency.** No key is needed. Retrying a successful deletion returns 404. The deletion discards the keys
+     * that are scoped to the SKU, except those of shipments by time and of resets.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
@@ -1629,8 +1635,7 @@ class Stockade extends Client
      *     request fails with status 412 and changes nothing.
      * @param bool|null $paused Set to `true` to pause the SKUs, or to `false` to resume them.
      * @param array<string, mixed>|null $rules A policy update for each SKU, as a JSON merge patch. It accepts the
-     *     fields of `PATCH /v1/skus/{sku}` except `components`, `metadata` and `tracked`. A `sale_starts_at` more than
-     *     a minute in the past is rejected.
+     *     fields of `PATCH /v1/skus/{sku}` except `components`, `metadata` and `tracked`.
      * @param int|null $delta The number of units to add to each SKU, or a negative number to remove units. Requires an
      *     `Idempotency-Key`.
      * @param string|null $sold_before Marks all units that were sold before this time as shipped. This action cannot be
@@ -1957,14 +1962,15 @@ class Stockade extends Client
      * node has disconnected or connected, and have an empty `who`.
      *
      * In a list for one SKU, an import has the old and the new `on_hand`, and the settings that it applied. The old
-     * `on_hand` is that of the start of the import. A batch of counts has only the new `on_hand`. An inventory count
-     * that you send through the API is also listed if it confirms the stock.
+     * `on_hand` is that of the start of the import. If those values do not show a delivery, for example because a count
+     * includes it, `after` has its quantity as `received`. A batch of counts has only the new `on_hand`. An inventory
+     * count that you send through the API is also listed if it confirms the stock.
      *
      * The `detail` of a request for many SKUs describes the whole request, such as its `delta`. It also has these
      * fields:
      *
      * - `changed` is the number of changed SKUs, and `skus` names the first 100. An import also gives the number of
-     *   created SKUs.
+     *   created SKUs, and has `inventory_count` if it is a count.
      * - `refused` is the number of rejected SKUs. It omits the rows that `stockade sku import` rejected without sending
      *   them.
      * - `outcome_unknown` is the number of SKUs that timed out, and may or may not have been changed. They count in
