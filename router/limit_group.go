@@ -44,8 +44,8 @@ func (r *stockOps) LimitGroupMembers(
 	return members[:min(len(members), limit)], len(members) <= limit, nil
 }
 
-// CheckGroupSpellings returns an objection for each SKU that would start a second spelling of a limit group. Its cost does not
-// depend on the size of the catalog.
+// CheckGroupSpellings returns an objection for each SKU that would start a second spelling of a limit group. It also sets
+// groups.Shared. Its cost does not depend on the size of the catalog.
 func (r *stockOps) CheckGroupSpellings(ctx context.Context, groups *plan.Groups) ([]api.Objection, error) {
 	sizes := make(map[string]int)
 	joined := slices.Compact(slices.Sorted(maps.Values(groups.Joiners())))
@@ -62,6 +62,7 @@ func (r *stockOps) CheckGroupSpellings(ctx context.Context, groups *plan.Groups)
 		}
 		maps.Copy(sizes, ofPart)
 	}
+	groups.FindShared(sizes)
 	return groups.SecondSpellings(sizes), nil
 }
 

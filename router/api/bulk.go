@@ -161,6 +161,8 @@ type BulkResult struct {
 	Divergence string `json:"divergence,omitempty"`
 	// OldWaitlist is [OpeningCheck.OldWaitlist] for the change or the undo. It is empty in a retry.
 	OldWaitlist string `json:"old_waitlist,omitempty"`
+	// SideEffects lists results that may not be intended. It is set only in the dry run of a change.
+	SideEffects *SideEffects `json:"side_effects,omitzero"`
 	// PendingShards lists the shards that did not acknowledge a policy change, pause or resume in time. The
 	// change is durable and reaches them when they are reachable again. It is set only in the response to such a
 	// change.
@@ -227,4 +229,6 @@ type OpeningCheck struct {
 	// OldWaitlist warns that the change schedules a new start for SKUs whose waitlists are then served ahead of all other
 	// buyers. It is independent of the other fields.
 	OldWaitlist string `json:"old_waitlist,omitempty"`
+	// SideEffects lists results that may not be intended. It is independent of the other fields.
+	SideEffects *SideEffects `json:"side_effects,omitzero"`
 }

@@ -84,6 +84,8 @@ type ImportResult struct {
 	WaitlistEntries int64 `json:"waitlist_entries,omitzero"`
 	// OldWaitlistEntries is the length of the SKU's waitlist, if the row schedules a new start.
 	OldWaitlistEntries int64 `json:"old_waitlist_entries,omitzero"`
+	// SideEffects lists results of the row that may not be intended. Only the first row that joins a shared group lists it.
+	SideEffects *SideEffects `json:"side_effects,omitzero"`
 }
 
 // ImportWarning describes something in a stock file that you should check. It does not cause a row to be rejected.
@@ -176,6 +178,8 @@ type ImportSummary struct {
 	Repeated int `json:"repeated,omitzero"`
 	// DatedToday is the number of deliveries that have only today's date. A count of today that is entered later includes them.
 	DatedToday int `json:"dated_today,omitzero"`
+	// SideEffects combines the side effects of all rows.
+	SideEffects *SideEffects `json:"side_effects,omitzero"`
 
 	// Units is the total initial stock of all new SKUs.
 	Units int64 `json:"units"`

@@ -97,12 +97,13 @@ func (im *Import) describePlan(row *stockfile.Row, s *step, p *plan.Plan) {
 	}
 	s.WaitlistEntries = p.WaitlistGettingUnits
 	s.OldWaitlistEntries = p.WaitlistAheadOfStart
+	s.SideEffects = p.SideEffects()
 	isExported := row.ExportedAt != 0 || row.ExportedOnHand != nil // An export has the starts of sales that have really opened.
 	if p.Opening != plan.AdmitsNobody && (s.current != nil || !isExported) {
 		var summary plan.Summary
 		summary.Add(p)
 		check := summary.OpeningCheck()
-		check.OldWaitlist = "" // The row has its own field for that.
+		check.OldWaitlist, check.SideEffects = "", nil // The row has its own fields for these.
 		s.Opening = &check
 	}
 	if s.current == nil {
@@ -122,7 +123,7 @@ func (im *Import) describePlan(row *stockfile.Row, s *step, p *plan.Plan) {
 }
 
 // checkLimitGroups rejects the rows that would start a second spelling of a limit group. It marks the first row of each other
-// group whose SKUs would differ in their limit, start or draw.
+// group that has further SKUs, or whose SKUs would differ in their limit, start or draw.
 func (im *Import) checkLimitGroups(ctx context.Context, groups *plan.Groups) {
 	var objections []api.Objection
 	err := router.Retry(ctx, func() (err error) {
@@ -142,8 +143,13 @@ func (im *Import) checkLimitGroups(ctx context.Context, groups *plan.Groups) {
 	for _, divergence := range im.Router.FindDivergences(ctx, groups) {
 		divergenceBySKU[divergence.SKU] = divergence.Warning
 	}
+	sharedBySKU := make(map[string]*api.SideEffects)
+	for _, group := range groups.Shared {
+		sharedBySKU[group.SKU] = group.SideEffects()
+	}
 	for i, row := range im.File.Rows {
 		if s := &im.steps[i]; s.err == nil {
+			s.SideEffects = plan.MergeSideEffects(s.SideEffects, sharedBySKU[row.SKU])
 			s.err = errBySKU[row.SKU]
 			s.Divergence = divergenceBySKU[row.SKU]
 		}
@@ -177,6 +183,7 @@ func (im *Import) summarizeNotes(s *api.ImportSummary, resultOf ResultFunc) {
 			oldEntries += result.OldWaitlistEntries
 		}
 		servedEntries += result.WaitlistEntries
+		s.SideEffects = plan.MergeSideEffects(s.SideEffects, result.SideEffects)
 	}
 	if len(opened) > 1 {
 		firstOpening = "The import admits waiting buyers to " + plan.DescribeUnits(openedUnits, opened) + ". For example: " + firstOpening

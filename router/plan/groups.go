@@ -49,9 +49,12 @@ var comparisons = []struct {
 
 // Groups collects what one request does to limit groups. The zero value has no changes.
 type Groups struct {
-	changedSKUs map[string]bool
-	byGroup     map[string][]termsChange // By the group after the change.
-	moves       []termsChange            // The SKUs that change their group and may meet an objection, in order.
+	Shared []SharedGroup // FindShared sets it.
+
+	plannedMembers map[string]int // For each group, the number of its current SKUs that the request names.
+	changedSKUs    map[string]bool
+	byGroup        map[string][]termsChange // By the group after the change.
+	moves          []termsChange            // The SKUs that change their group and may meet an objection, in order.
 }
 
 type termsChange struct {
@@ -63,11 +66,17 @@ type termsChange struct {
 func (g *Groups) Add(p *Plan) {
 	change := termsChange{p.Change.SKU, termsOfState(p.Before), termsOfState(p.After)}
 	from, to := change.before.group, change.after.group
-	if change.before == change.after || from == "" && to == "" {
+	if from == "" && to == "" {
 		return
 	}
 	if g.changedSKUs == nil {
-		*g = Groups{changedSKUs: make(map[string]bool), byGroup: make(map[string][]termsChange)}
+		g.plannedMembers = make(map[string]int)
+		g.changedSKUs = make(map[string]bool)
+		g.byGroup = make(map[string][]termsChange)
+	}
+	g.plannedMembers[from]++
+	if change.before == change.after {
+		return
 	}
 	g.changedSKUs[change.sku] = true
 	if to != "" {

@@ -89,6 +89,8 @@ type Notes struct {
 	WaitlistAheadOfStart int64   // The waitlist entries that are served first at a new start.
 	WaitlistGettingUnits int64   // The waitlist entries that get the added units first.
 	DiscardedUnits       int64   // The sold units that a deletion discards.
+	ReopenedPreorders    int64   // The delivered units that the backorder limit has already offered for sale.
+	FollowsSoldOutDraw   bool    // A delivery goes on sale at once, although the earlier units were sold in a draw.
 	Count                CountNotes
 }
 

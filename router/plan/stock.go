@@ -50,6 +50,9 @@ func (p *Plan) move(m *Movement) {
 	if m.IsDelivery {
 		p.objectToCountedDelivery(m)
 	}
+	if m.IsDelivery && !p.Count.IncludesMovement {
+		p.noteDelivery(m.Delta)
+	}
 	switch stock := p.After.Stock; {
 	case stock == nil, p.Count.IncludesMovement:
 	case p.rejectIfAboveLimit(m.Delta):

@@ -21,6 +21,7 @@ type Summary struct {
 	objections   []api.Objection // One for each code, with the detail of its first SKU.
 	openings     [openingCount]affectedSKUs
 	oldWaitlists affectedSKUs
+	ofDeliveries *api.SideEffects
 
 	stock           api.BulkResult // Only the fields about the stock are set.
 	includedWarning string         // The warning for the first SKU whose count includes the movement.
@@ -55,6 +56,7 @@ func (s *Summary) Add(p *Plan) {
 		s.oldWaitlists.add(sku, p.WaitlistAheadOfStart)
 	}
 	s.stock.WaitlistEntries += p.WaitlistGettingUnits
+	s.ofDeliveries = MergeSideEffects(s.ofDeliveries, p.SideEffects())
 	s.addCountNotes(p)
 }
 
@@ -122,6 +124,7 @@ func (s *Summary) OpeningCheck() api.OpeningCheck {
 		InterruptedDraws: s.openings[InterruptedDraw].names,
 		Divergence:       s.Divergence,
 		OldWaitlist:      DescribeWaitlistsAheadOfStart(s.oldWaitlists.total, s.oldWaitlists.names),
+		SideEffects:      s.sideEffects(),
 	}
 	for opening, affected := range s.openings {
 		if len(affected.names) > 0 {
@@ -140,6 +143,9 @@ func (s *Summary) AddTo(result *api.BulkResult) {
 	result.Warning = warnings.Join(s.includedWarning, check.Warning, result.Warning)
 	result.Divergence = check.Divergence
 	result.OldWaitlist = check.OldWaitlist
+	if s.IsPreview {
+		result.SideEffects = check.SideEffects
+	}
 	result.UnshippedUnits = s.stock.UnshippedUnits
 	result.WaitlistEntries = s.stock.WaitlistEntries
 	result.LastCount = s.stock.LastCount

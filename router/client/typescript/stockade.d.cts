@@ -324,6 +324,8 @@ export interface BulkResult {
   unchecked?: boolean
   /** Says that the change or the undo makes the SKUs of a limit group differ, as `POST /v1/bulk/check` does. */
   divergence?: string
+  /** The results that may not be intended. Present only in the dry run of a change. */
+  side_effects?: SideEffects
   /** Says that a waitlist is served ahead of a new start. */
   old_waitlist?: string
   /** The number of waitlist entries that a restock serves first. Absent in a retry. */
@@ -1015,6 +1017,19 @@ export interface RecentCounts {
   counted_at: string
 }
 
+/** A delivery for a SKU that has a backorder limit. */
+export interface ReopenedPreorders {
+  /** The name of the SKU. */
+  sku: string
+  /** The SKU's backorder limit, which a delivery does not change. */
+  backorder_limit: number
+  /**
+   * The delivered units that the limit has already offered for sale. To sell them only once, lower the limit by this
+   * number before the restock.
+   */
+  units: number
+}
+
 /** Units that are set aside for a buyer, or sold to a buyer after confirmation. */
 export interface Reservation {
   /** The ID of the reservation. */
@@ -1556,6 +1571,16 @@ export interface Shortage {
   requested: number
   /** The number of available units in all shards. */
   available: number
+}
+
+/** The results of a change that are often intended, and so meet no objection. The console asks about them. */
+export interface SideEffects {
+  /** The SKUs that have sold out in a draw, and whose new units go on sale at once, without another draw. */
+  sold_out_draws?: string[]
+  /** The SKUs for which a delivery makes room for further pre-orders. */
+  reopened_preorders?: ReopenedPreorders[]
+  /** The limit groups that SKUs join, and that already have SKUs outside the request. */
+  shared_groups?: string[]
 }
 
 /**
