@@ -31,7 +31,7 @@ const (
 )
 
 // TestWholeSale runs two drops through the example shop, while the leader, the shop and the exporters are killed.
-// Afterward, the payments, the shop, Stockade, PostgreSQL and the webhook must agree. See tests/README.md.
+// Afterward, the payments, the shop, Stockade, PostgreSQL and the webhook must agree.
 func TestWholeSale(t *testing.T) {
 	t.Parallel()
 	proctest.CurrentBinary(t)
