@@ -1,7 +1,7 @@
 #!/bin/sh
 # test.sh DIR installs the chart of the release in DIR. It then upgrades and scales the cluster with Helm during a sale,
 # as docs/operations/kubernetes.md describes, deletes all node pods at once, and upgrades after a full stop. Finally, it
-# restores the cluster from one surviving volume, with the commands in docs/operations/restore.md. Run it in the
+# restores the cluster from one surviving volume, with the commands in docs/operations/kubernetes.md. Run it in the
 # Kubernetes cluster of cluster.sh.
 set -eu
 # The commands under test must not inherit the developer's settings.
@@ -83,7 +83,7 @@ manual_commands() {
     sed -e 's/^   //' -e "s,dist/stockade-chart-VERSION.tgz,$chart," -e "s,image: busybox,image: \"$busybox\","
 }
 
-restore_commands() { manual_commands restore.md 'On Kubernetes' "$@"; }
+restore_commands() { manual_commands kubernetes.md 'Restore a backup' "$@"; }
 
 full_stop_commands() { manual_commands kubernetes.md 'Upgrade after a full stop' "$@"; }
 

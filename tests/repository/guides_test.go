@@ -15,7 +15,6 @@ import (
 var blockTests = map[string][]string{
 	"cmd/stockade/guide_test.go":          {"sh", "json"},
 	"tests/e2e/operations_test.go":        {"sh", "python"},
-	"deploy/kubernetes/test.sh":           {"bash"},
 	"examples/shop/tests/test_guide.py":   {"sql", "python"},
 	"examples/shop/tests/test_outages.py": {"sql"},
 }
@@ -53,8 +52,7 @@ func TestGuideBlocksAreRun(t *testing.T) {
 	for name, page := range renderedGuides(t) {
 		var tested []string
 		for test, languages := range blockTests {
-			// A test quotes the page's path, or passes its name to the shell function manual_commands.
-			if strings.Contains(files[test], name+`"`) || strings.Contains(files[test], "manual_commands "+path.Base(name)+" ") {
+			if strings.Contains(files[test], name+`"`) { // A test quotes the page's path.
 				tested = append(tested, languages...)
 			}
 		}

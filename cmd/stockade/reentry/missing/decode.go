@@ -57,7 +57,7 @@ func (c *collector) addLine(file *eventFile, origin Origin, text []byte) error {
 		return file.addEventLine(origin, text)
 	}
 	return errors.New(`the line is neither an event nor an item of a list, which has "lines", "change", "on_hand" or "erased_buyer_id" ` +
-		"(see docs/operations/restore.md#lists-of-missing-changes)")
+		"(see docs/reference/backups.md#lists-of-missing-changes)")
 }
 
 // maxTokensPerLine is several times the JSON tokens of the largest event. It limits the memory for decoding a line.

@@ -10,7 +10,7 @@ import (
 	"stockade/router/api"
 )
 
-// The items of the lists, which "cluster recover" or a shop writes. docs/operations/restore.md describes their fields.
+// The items of the lists, which "cluster recover" or a shop writes. docs/reference/backups.md describes their fields.
 
 // maxStockChangeIDLen leaves room for a prefix in an idempotency key.
 const maxStockChangeIDLen = 120
@@ -79,7 +79,7 @@ func (c *collector) addOrderItem(origin Origin, item *OrderItem) error {
 	}
 	if _, err := c.backup.parseReservationID(r.ID); err != nil {
 		return fmt.Errorf(`%w: use the ID that Stockade returned, or, if you never stored it and the backup lacks the order, `+
-			`list the order's units as a negative "adjust" (see docs/operations/restore.md#lists-of-missing-changes)`, err)
+			`list the order's units as a negative "adjust" (see docs/reference/backups.md#lists-of-missing-changes)`, err)
 	}
 	order, err := c.sourcesOf(r)
 	if err != nil {
