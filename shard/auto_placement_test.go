@@ -113,7 +113,7 @@ func TestInactiveShardWithoutQuorumBlocksNothing(t *testing.T) {
 			must(t, c.changeCluster(clusterconfig.Remove, name))
 		}
 		eventually(t, "the removals finish", func() bool { return len(c.nodes["n1"].Cluster().Members) == 3 })
-		if err := <-c.nodes["n4"].Fatal(); !errors.Is(err, clusterconfig.ErrRemoved) || !RestartWouldFailAgain(err) {
+		if err := waitForFatal(t, c.nodes["n4"]); !errors.Is(err, clusterconfig.ErrRemoved) || !RestartWouldFailAgain(err) {
 			t.Errorf("n4 stopped with %v, want ErrRemoved, after which a restart does not help", err)
 		}
 

@@ -134,7 +134,7 @@ func TestAddAndRemoveNodes(t *testing.T) {
 		for _, name := range []string{"n1", "n4"} {
 			must(t, c.changeCluster(clusterconfig.Remove, name))
 			gone := c.nodes[name]
-			assertContains(t, (<-gone.Fatal()).Error(), "was removed", "empty data directory")
+			assertContains(t, waitForFatal(t, gone).Error(), "was removed", "empty data directory")
 			must(t, gone.Close(context.Background()))
 			delete(c.nodes, name)
 			_, err := Open(t.Context(), c.config(name))

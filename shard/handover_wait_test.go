@@ -51,7 +51,7 @@ func TestRemovalWaitsForHandover(t *testing.T) {
 					expectMemberAfter(maxHandoverPause, false)
 				}
 				if !test.stops {
-					assertContains(t, (<-c.nodes["n4"].Fatal()).Error(), "was removed")
+					assertContains(t, waitForFatal(t, c.nodes["n4"]).Error(), "was removed")
 					must(t, c.nodes["n4"].Close(context.Background()))
 					delete(c.nodes, "n4")
 				}

@@ -182,6 +182,19 @@ func eventually(t testing.TB, what string, f func() bool) {
 	}
 }
 
+// waitForFatal waits until a node stops itself, and returns the cause.
+func waitForFatal(t testing.TB, n *Node) error {
+	t.Helper()
+	const limit = 10 * time.Minute
+	select {
+	case err := <-n.Fatal():
+		return err
+	case <-time.After(limit):
+		t.Fatalf("%s is still running after %v, want it to stop itself", n.ID(), limit)
+		return nil
+	}
+}
+
 // waitForLeader waits until a running node is the ready leader of a shard, and returns that node.
 func (c *testCluster) waitForLeader(shard allocator.ShardID) *Node {
 	c.t.Helper()

@@ -84,7 +84,7 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 			delete(c.nodes, string(leader.ID()))
 			defer leader.Close(context.Background())
 			start := time.Now()
-			assertContains(t, (<-leader.Fatal()).Error(), "cannot write to", "has not responded for 10s")
+			assertContains(t, waitForFatal(t, leader).Error(), "cannot write to", "has not responded for 10s")
 			if d := time.Since(start); d > 10*time.Second {
 				t.Errorf("the node stopped after %v, want at most 10s", d)
 			}

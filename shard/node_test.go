@@ -286,7 +286,7 @@ func TestFatalIsReportedOnce(t *testing.T) {
 		leader := c.waitForLeader(0)
 		leader.fatal(&stateMachineError{0, errors.New("replicas differ")})
 		leader.fatal(errors.New("and again"))
-		assertContains(t, (<-leader.Fatal()).Error(), "replicas differ")
+		assertContains(t, waitForFatal(t, leader).Error(), "replicas differ")
 		if len(leader.Fatal()) != 0 {
 			t.Error("Fatal delivered a second error, want only the first")
 		}

@@ -24,7 +24,7 @@ func TestReturningNodeLearnsMembersFromStrangers(t *testing.T) {
 			c.join(name)
 		}
 		must(t, c.changeCluster(clusterconfig.Remove, "n2"))
-		eventually(t, "n2 stops", func() bool { return len(c.nodes["n2"].Fatal()) > 0 })
+		t.Logf("n2 has stopped: %v", waitForFatal(t, c.nodes["n2"]))
 		must(t, c.nodes["n2"].Close(context.Background()))
 		delete(c.nodes, "n2")
 		c.stop("n1")

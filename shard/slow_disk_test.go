@@ -97,7 +97,7 @@ func TestPeersLearnOfFullDisk(t *testing.T) {
 		full := c.otherNode(leader)
 		c.disks[string(full.ID())].SetFull(true)
 		c.createLargeSKU(leader, 0, "a")
-		assertContains(t, (<-full.Fatal()).Error(), "the disk is full")
+		assertContains(t, waitForFatal(t, full).Error(), "the disk is full")
 		delete(c.nodes, string(full.ID()))
 		_ = full.Close(context.Background()) // The failed replica may not stop.
 		if f := leader.status().PeerFaults[full.ID()]; f == nil || !f.IsDiskFull || !f.IsStorageFault {

@@ -162,7 +162,7 @@ func TestDirectoryOfAnotherCluster(t *testing.T) {
 		wrong.DataDir = other.config("n2").DataDir
 		n, err := Open(context.Background(), wrong)
 		must(t, err)
-		assertContains(t, (<-n.Fatal()).Error(), "rejected data directory "+wrong.DataDir)
+		assertContains(t, waitForFatal(t, n).Error(), "rejected data directory "+wrong.DataDir)
 		must(t, n.Close(context.Background()))
 		c.createSKU(c.waitForLeader(0), 0, "a")
 		for _, n := range c.nodes {

@@ -157,7 +157,11 @@ func (g *Group) ChangeMembership(ctx context.Context, action placement.Action, s
 		case placement.AddNonvoter:
 			return g.raft.AddNonvoter(id, address, anyConfiguration, raftEnqueueTimeout).Error()
 		case placement.Promote:
-			return g.raft.AddVoter(id, address, anyConfiguration, raftEnqueueTimeout).Error()
+			promotion := g.raft.AddVoter(id, address, anyConfiguration, raftEnqueueTimeout)
+			// Raft sends the entry before it counts the server as a voter, and ignores an acknowledgment that arrives in
+			// between. Another entry gets a new one. Nothing waits for this barrier.
+			g.raft.Barrier(raftEnqueueTimeout)
+			return promotion.Error()
 		case placement.Demote:
 			return g.raft.DemoteVoter(id, anyConfiguration, raftEnqueueTimeout).Error()
 		default:
