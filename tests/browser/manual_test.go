@@ -12,7 +12,7 @@ import (
 func TestManualFiles(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t, startDevCluster(t, "--nodes", "1", "--seed", "none"))
-	for _, page := range []string{"guides/how-it-works", "staff/console"} {
+	for _, page := range []string{"operations/shards", "staff/console"} {
 		b.visit("/#/docs/"+page, `document.querySelector('.docs img')?.naturalWidth > 0`)
 	}
 
