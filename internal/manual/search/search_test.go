@@ -41,7 +41,7 @@ func expectAmongFirst(t *testing.T, count int, query string, isWanted func(Resul
 }
 
 func TestEveryErrorCodeFindsItsSection(t *testing.T) {
-	for _, code := range namesOnPage(t, "errors.md", "(?m)^\\| \\d+ \\| \\[`([a-z-]+)`\\]") {
+	for _, code := range namesOnPage(t, "errors.md", "(?m)^### `([a-z-]+)`$") {
 		expectAmongFirst(t, 1, code, func(r Result) bool { return r.Page == "errors.md" && r.Anchor == code })
 	}
 }

@@ -17,6 +17,7 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 	}
 	canceled := &router.Rejection{Code: allocator.CodeReservationNotConfirmed, Reservation: order}
 	canceled.Reservation.Status = allocator.StatusCanceled
+	tooLate := &router.Rejection{Code: allocator.CodeReturnPeriodOver}
 	ofShipped := Origin{Op: "return", ReturnFrom: api.FromShipped}
 	ofUnshipped := Origin{Op: "return", ReturnFrom: api.FromUnshipped}
 	for name, c := range map[string]struct {
@@ -33,6 +34,7 @@ func TestAdviceFitsTheSituation(t *testing.T) {
 		"shipping a canceled order":      {canceled, Origin{Op: "ship"}, "already released", "confirm the reservation"},
 		"returning a canceled order":     {canceled, ofUnshipped, "nothing to do", "new reservation"},
 		"exchanging a canceled order":    {canceled, Origin{Op: "exchange"}, "already released", "/change"},
+		"canceling an old order":         {tooLate, ofUnshipped, "first report their shipment", "Look up"},
 	} {
 		got := Describe(c.rejection, c.origin).Detail
 		if !strings.Contains(got, c.want) || strings.Contains(got, c.unwant) {

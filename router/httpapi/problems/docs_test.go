@@ -3,6 +3,7 @@ package problems
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -44,17 +45,16 @@ func TestDocsHaveEveryCode(t *testing.T) {
 func errorReference() string {
 	all := AllExplanations()
 	slices.SortFunc(all, func(a, b api.Explanation) int { return strings.Compare(a.Code, b.Code) })
-	byStatus := slices.Clone(all)
-	slices.SortStableFunc(byStatus, func(a, b api.Explanation) int { return a.Status - b.Status })
 
 	var page strings.Builder
-	page.WriteString("\n## Codes by status\n\n| Status | Code | Kind | Title |\n|---|---|---|---|\n")
-	for _, e := range byStatus {
-		fmt.Fprintf(&page, "| %d | [`%s`](#%[2]s) | `%s` | %s |\n", e.Status, e.Code, byCode[e.Code].kind, e.Title)
-	}
+	page.WriteString("\n## Codes by status\n\n| Status | Kind | Codes |\n|---|---|---|\n" + indexRows(all))
 	page.WriteString("\n## All codes\n")
 	for _, e := range all {
 		fmt.Fprintf(&page, "\n### `%s`\n", e.Code)
+		advice, isObjection := strings.CutSuffix(e.Do, overrideAdvice)
+		if isObjection {
+			e.Title += " ([objection](#objections))"
+		}
 		page.WriteString(formatParagraph(fmt.Sprintf("**%d %s.** %s", e.Status, e.Title, e.What)))
 		if e.Done != nothingChanged {
 			page.WriteString(formatParagraph("**Was anything changed?** " + e.Done))
@@ -62,9 +62,23 @@ func errorReference() string {
 		if e.Retry != defaultRetryAdvice(e.Status) {
 			page.WriteString(formatParagraph("**Should you retry?** " + e.Retry))
 		}
-		page.WriteString(formatParagraph("**What to do:** " + e.Do))
+		page.WriteString(formatParagraph("**What to do:** " + advice))
 	}
 	return page.String()
+}
+
+// indexRows returns one table row for each combination of a status and a kind.
+func indexRows(all []api.Explanation) string {
+	links := make(map[string][]string)
+	for _, e := range all {
+		cells := fmt.Sprintf("%d | `%s`", e.Status, byCode[e.Code].kind)
+		links[cells] = append(links[cells], fmt.Sprintf("[`%s`](#%[1]s)", e.Code))
+	}
+	var rows strings.Builder
+	for _, cells := range slices.Sorted(maps.Keys(links)) {
+		fmt.Fprintf(&rows, "| %s | %s |\n", cells, strings.Join(links[cells], ", "))
+	}
+	return rows.String()
 }
 
 // codeSpanPattern matches the parts of a plain-text explanation that Markdown should show as code.

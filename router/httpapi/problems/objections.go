@@ -45,11 +45,14 @@ var objectionDefinitions = []definition{
 		"Delete the row if you have not edited it. Otherwise, export the SKU again, and repeat your edit."),
 }
 
+// overrideAdvice ends the advice of every objection.
+const overrideAdvice = " If the change is intended, repeat it with this code in the query parameter allow, or in the flag --allow."
+
 // defineObjection returns the definition of an objection. Its advice ends with the override.
 func defineObjection(code, title, what, do string) definition {
 	return definition{Explanation: api.Explanation{
 		Code: code, Status: http.StatusConflict, Title: title, What: what,
-		Do: do + " If the change is intended, repeat it with this code in the query parameter allow, or in the flag --allow.",
+		Do: do + overrideAdvice,
 	}}
 }
 

@@ -35,6 +35,7 @@ const (
 	reenterShortageAdvice     = "Repeat the missing restocks and returns, and then retry with the same key."
 	canceledOrderAdvice       = "Do not send the goods. If they have left the warehouse, recall them, or remove their units with /adjust on the admin port."
 	restockInsteadAdvice      = "If the returned units can be sold again, add them with /restock on the admin port."
+	lateReturnAdvice          = "If the units never left the warehouse, they are still committed, so first report their shipment. " + restockInsteadAdvice
 )
 
 // noShipmentDetailByOp has the details for the requests that take all shipped units of an order without a shipment.
@@ -168,7 +169,7 @@ var rejectionDefinitions = []definition{
 		},
 		adviceByOp: map[string]string{
 			anyOp:             "Look up the order in your own records.",
-			"return":          restockInsteadAdvice,
+			"return":          lateReturnAdvice,
 			"cancel_shipment": restockInsteadAdvice,
 			"exchange":        "Create a new reservation for the replacement units.",
 		},
@@ -176,7 +177,7 @@ var rejectionDefinitions = []definition{
 			Status: http.StatusGone,
 			Title:  "Return window ended",
 			What:   "Units can be returned only during the return window (--returns-for, 60 days by default). The window starts at the last shipment, or at confirmation if no shipment was reported. For a backorder that has not shipped, it starts when the last unit arrives.",
-			Do:     restockInsteadAdvice,
+			Do:     lateReturnAdvice,
 		},
 	},
 	{
