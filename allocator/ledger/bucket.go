@@ -162,16 +162,16 @@ type stock struct {
 	copyOnWriteEpoch         uint64                          // The copy-on-write epoch. See State.setCopyOnWriteEpoch.
 	accountTotals            [numAccounts]allocator.Quantity // The totals over all buckets.
 	inTransit                allocator.Quantity
-	numHomeWaitlistEntries   int                               // Waitlist entries whose home is this shard.
-	transfersSent            uint64                            // The number of transfers to other shards.
-	unitsSent                allocator.Quantity                // The total units in those transfers.
-	metadataBytes            int64                             // The size of all metadata.
-	lastFoundBucket          uint32                            // The cache of findCached.
-	touchedBuckets           []uint32                          // The buckets changed since checkAndClearTouched.
-	bucketsWatchedForMetrics []uint32                          // The buckets of watched SKUs, sorted.
-	limitGroups              map[allocator.LimitGroup][]uint32 // The buckets of each limit group, sorted.
-	deletedSKUMaxima         deletedSKUMaxima                  // Covers only the SKUs anchored here.
-	unitChanges              unitChanges                       // The changes of the current log entry.
+	numHomeWaitlistEntries   int                // Waitlist entries whose home is this shard.
+	transfersSent            uint64             // The number of transfers to other shards.
+	unitsSent                allocator.Quantity // The total units in those transfers.
+	metadataBytes            int64              // The size of all metadata.
+	lastFoundBucket          uint32             // The cache of findCached.
+	touchedBuckets           []uint32           // The buckets changed since checkAndClearTouched.
+	bucketsWatchedForMetrics bucketSet
+	limitGroups              map[allocator.LimitGroup]bucketSet // The buckets of each limit group.
+	deletedSKUMaxima         deletedSKUMaxima                   // Covers only the SKUs anchored here.
+	unitChanges              unitChanges                        // The changes of the current log entry.
 
 	// numAnchoredFlows counts the flows of the buckets that this shard anchors. It is not part of a snapshot.
 	numAnchoredFlows int
@@ -182,7 +182,7 @@ type stock struct {
 func newStock() stock {
 	return stock{
 		byName:         container.NewIndex(),
-		limitGroups:    make(map[allocator.LimitGroup][]uint32),
+		limitGroups:    make(map[allocator.LimitGroup]bucketSet),
 		groupSpellings: make(groupSpellings),
 	}
 }

@@ -25,20 +25,19 @@ type buyerCounter struct {
 // a counter by a reference, which is the counter's index plus one. Zero means that there is no counter.
 type buyerCounters struct {
 	entries          container.PagedArray[buyerCounter]
-	byBuyerAndBucket container.Index
+	byBuyer          buyerIndex
 	firstFreeRef     uint32 // The head of the list of free counters.
 	copyOnWriteEpoch uint64
 
 	resets     buyerResets
 	grownLines []grownLine // Sorted by sequence number and bucket.
 
-	// skuCountByBuyer contains the number of SKUs of which each buyer has units. It is nil unless the cluster was
-	// split.
-	skuCountByBuyer map[allocator.BuyerHash]uint32
+	// keepsBuyersAfterSplit is set in the shard that was the only active one before a split. See reassignedToOtherHome.
+	keepsBuyersAfterSplit bool
 }
 
 func newBuyerCounters() buyerCounters {
-	return buyerCounters{byBuyerAndBucket: container.NewIndex(), resets: buyerResets{byBuyerAndBucket: container.NewIndex()}}
+	return buyerCounters{byBuyer: newBuyerIndex(), resets: buyerResets{byBuyerAndBucket: container.NewIndex()}}
 }
 
 func (c *buyerCounters) freeze() buyerCounters {
@@ -52,17 +51,6 @@ func (c *buyerCounters) freeze() buyerCounters {
 
 func hashBuyerAndBucket(buyer *allocator.BuyerHash, bucket uint32) uint64 {
 	return container.HashKey(buyer) ^ container.MultiplyFold(uint64(bucket)+container.HashSeed, container.HashConstant1)
-}
-
-// find returns the reference of the current counter for a buyer and a bucket, or 0 if there is none.
-func (c *buyerCounters) find(buyer *allocator.BuyerHash, bucket uint32) uint32 {
-	probe := c.byBuyerAndBucket.Probe(hashBuyerAndBucket(buyer, bucket))
-	for index, ok := probe.Next(); ok; index, ok = probe.Next() {
-		if e := c.entries.At(index); e.bucket == bucket && e.buyer == *buyer && !c.isOutdated(e) {
-			return index + 1
-		}
-	}
-	return 0
 }
 
 func (c *buyerCounters) units(ref uint32) allocator.Quantity {
@@ -99,8 +87,7 @@ func (c *buyerCounters) createCounter(buyer *allocator.BuyerHash, bucket uint32)
 	}
 	generation := c.resets.ofBucket(bucket).generation
 	*c.entries.Edit(index, c.copyOnWriteEpoch) = buyerCounter{buyer: *buyer, bucket: bucket, generationOrNextFreeRef: generation}
-	c.byBuyerAndBucket.Insert(hashBuyerAndBucket(buyer, bucket), index)
-	c.adjustSKUCount(buyer, 1)
+	c.addToIndex(index)
 	return index + 1
 }
 
@@ -112,8 +99,7 @@ func (c *buyerCounters) subtract(ref uint32, q allocator.Quantity) {
 		return
 	}
 	if e.buyer != (allocator.BuyerHash{}) {
-		c.byBuyerAndBucket.Remove(hashBuyerAndBucket(&e.buyer, e.bucket), ref-1)
-		c.adjustSKUCount(&e.buyer, ^uint32(0))
+		c.removeFromIndex(ref - 1)
 	}
 	*e = buyerCounter{generationOrNextFreeRef: c.firstFreeRef}
 	c.firstFreeRef = ref
@@ -154,8 +140,7 @@ func (c *buyerCounters) subtractPurgedUnits(buyer *allocator.BuyerHash, bucket u
 // they are purged, but find no longer returns it.
 func (c *buyerCounters) reset(ref uint32) {
 	e := c.entries.Edit(ref-1, c.copyOnWriteEpoch)
-	c.byBuyerAndBucket.Remove(hashBuyerAndBucket(&e.buyer, e.bucket), ref-1)
-	c.adjustSKUCount(&e.buyer, ^uint32(0))
+	c.removeFromIndex(ref - 1)
 	e.buyer = allocator.BuyerHash{}
 	c.dropPurgedUnits(ref)
 }
@@ -163,7 +148,7 @@ func (c *buyerCounters) reset(ref uint32) {
 // estimateMemory returns the approximate number of bytes that the counters use.
 func (c *buyerCounters) estimateMemory() int64 {
 	const entryBytes, grownLineBytes = 40, 24
-	return int64(c.entries.Cap())*entryBytes + c.byBuyerAndBucket.MemoryBytes() +
+	return int64(c.entries.Cap())*entryBytes + c.byBuyer.estimateMemory() +
 		c.resets.estimateMemory() + int64(cap(c.grownLines))*grownLineBytes
 }
 
@@ -185,11 +170,14 @@ func (s *State) readOrResetBuyerCount(cmd *allocator.CountBuyerUnits) {
 		s.result.Code = allocator.CodeHomeShardChanged
 		return
 	}
-	for _, bucketNo := range s.bucketsOfSKUAndGroup(cmd.SKU, cmd.LimitGroup) {
+	s.result.UnitCount += s.buyerUnitsInGroup(&cmd.Buyer, &cmd.LimitGroup)
+	if bucketNo, ok := s.findSKUOutsideGroup(cmd.SKU, &cmd.LimitGroup); ok {
 		s.result.UnitCount += s.buyerUnits(&cmd.Buyer, bucketNo)
-		if !cmd.Reset {
-			continue
-		}
+	}
+	if !cmd.Reset {
+		return
+	}
+	for _, bucketNo := range s.bucketsOfSKUAndGroup(cmd.SKU, cmd.LimitGroup) {
 		if counterRef := s.buyerCounters.find(&cmd.Buyer, bucketNo); counterRef != 0 {
 			s.buyerCounters.reset(counterRef)
 		}

@@ -22,6 +22,8 @@ func (s *persistentState) checkInvariants(sums *recordSums) error {
 		s.checkOutboxes,
 		func() error { return s.checkBucketsAgainstRecords(sums) },
 		func() error { return s.checkBuyerCounters(sums) },
+		s.buyerCounters.checkIndex,
+		s.stock.checkLimitGroups,
 		func() error { return s.checkBackorderQueues(sums) },
 		s.checkWaitlists,
 		s.checkAllocations,
@@ -244,23 +246,11 @@ func (s *persistentState) checkBucketsAgainstRecords(sums *recordSums) error {
 	return nil
 }
 
-// checkBuyerCounters verifies that the per-buyer counters match the records, their index and their free list.
+// checkBuyerCounters verifies that the per-buyer counters match the records and their free list.
 func (s *persistentState) checkBuyerCounters(sums *recordSums) error {
 	used, reset := 0, 0
-	var buyers map[allocator.BuyerHash]uint32
-	if s.buyerCounters.skuCountByBuyer != nil {
-		buyers = s.buyerCounters.countSKUsByBuyer()
-	}
-	if len(buyers) != len(s.buyerCounters.skuCountByBuyer) {
-		return invariantErrorf("counted %d buyers with units, expected %d",
-			len(buyers), len(s.buyerCounters.skuCountByBuyer))
-	}
 	for index := range sums.buyerUnits {
 		e := s.buyerCounters.entries.At(uint32(index))
-		if s.buyerCounters.skuCountByBuyer != nil && buyers[e.buyer] != s.buyerCounters.skuCountByBuyer[e.buyer] {
-			return invariantErrorf("a buyer has units of %d SKUs, expected %d",
-				buyers[e.buyer], s.buyerCounters.skuCountByBuyer[e.buyer])
-		}
 		if e.purgedUnits < 0 || e.units != sums.buyerUnits[index]+e.purgedUnits {
 			return invariantErrorf("per-buyer counter %d is %d (%d purged), but the records total %d",
 				index, e.units, e.purgedUnits, sums.buyerUnits[index])
@@ -287,9 +277,8 @@ func (s *persistentState) checkBuyerCounters(sums *recordSums) error {
 	for next := s.buyerCounters.firstFreeRef; next != 0 && free <= len(sums.buyerUnits); free++ {
 		next = s.buyerCounters.entries.At(next - 1).generationOrNextFreeRef
 	}
-	if used != s.buyerCounters.byBuyerAndBucket.Len() || used+reset+free != len(sums.buyerUnits) {
-		return invariantErrorf("per-buyer counter mismatch: %d in use, %d indexed, %d reset, %d free, %d total",
-			used, s.buyerCounters.byBuyerAndBucket.Len(), reset, free, len(sums.buyerUnits))
+	if used+reset+free != len(sums.buyerUnits) {
+		return invariantErrorf("per-buyer counter mismatch: %d in use, %d reset, %d free, %d total", used, reset, free, len(sums.buyerUnits))
 	}
 	return nil
 }
@@ -335,7 +324,7 @@ func (s *persistentState) checkWaitlists() error {
 			return invariantErrorf("invalid waitlist %d in bucket %d", at, l.bucket)
 		}
 		for _, t := range l.entries {
-			if t.units < l.minEntryUnits || t.homeShard == s.cfg.Shard && listed[t.ticket] {
+			if t.units < l.minEntryUnits || t.blockedUntil > l.maxBlockedUntil || t.homeShard == s.cfg.Shard && listed[t.ticket] {
 				return invariantErrorf("bucket %d: invalid waitlist entry %+v (smallest quantity %d)",
 					l.bucket, t, l.minEntryUnits)
 			}

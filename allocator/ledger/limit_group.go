@@ -9,15 +9,15 @@ import (
 
 // SKUs with the same allocator.Policy.LimitGroup form a limit group and share one per-buyer limit. Examples are the
 // sizes or the locations of one product. Each SKU keeps its own counters (buyer_counters.go), and validation adds
-// them up. A group therefore takes effect as soon as it is set, and a command costs one lookup for each SKU in the
-// groups of its lines.
+// them up. A group therefore takes effect as soon as it is set, and a command examines either the buyer's
+// counters or the SKUs of the group, whichever are fewer.
 
 // inLimitGroup reports whether a SKU shares its per-buyer limit with a group.
 func inLimitGroup(p *allocator.Policy) bool {
 	return p.MaxPerBuyer != 0 && p.LimitGroup[0] != 0 && !p.Deleted
 }
 
-// updateLimitGroups updates the bucket lists of the limit groups when a bucket's policy changes. The lists are
+// updateLimitGroups updates the members of the limit groups when a bucket's policy changes. The members are
 // derived from the policies, and are not part of a snapshot.
 func (s *stock) updateLimitGroups(bucketNo uint32, before, after *allocator.Policy) {
 	if s.at(bucketNo).isAnchor {
@@ -27,25 +27,47 @@ func (s *stock) updateLimitGroups(bucketNo uint32, before, after *allocator.Poli
 		return
 	}
 	if inLimitGroup(before) {
-		members := slices.DeleteFunc(s.limitGroups[before.LimitGroup], func(member uint32) bool {
-			return member == bucketNo
-		})
+		members := s.limitGroups[before.LimitGroup]
+		members.remove(bucketNo)
 		s.limitGroups[before.LimitGroup] = members
-		if len(members) == 0 {
+		if members.size == 0 {
 			delete(s.limitGroups, before.LimitGroup)
 		}
 	}
 	if inLimitGroup(after) {
-		at, _ := slices.BinarySearch(s.limitGroups[after.LimitGroup], bucketNo)
-		s.limitGroups[after.LimitGroup] = slices.Insert(s.limitGroups[after.LimitGroup], at, bucketNo)
+		members := s.limitGroups[after.LimitGroup]
+		members.add(bucketNo)
+		s.limitGroups[after.LimitGroup] = members
 	}
+}
+
+// checkLimitGroups verifies that the members of the limit groups match the policies.
+func (s *stock) checkLimitGroups() error {
+	sizes := make(map[allocator.LimitGroup]int)
+	for bucketNo := range uint32(s.buckets.Len()) {
+		b := s.at(bucketNo)
+		if !inLimitGroup(&b.policy) {
+			continue
+		}
+		sizes[b.policy.LimitGroup]++
+		if members := s.limitGroups[b.policy.LimitGroup]; !members.contains(bucketNo) {
+			return invariantErrorf("SKU %s is missing from its limit group", b.sku())
+		}
+	}
+	for group, members := range s.limitGroups {
+		if members.size == 0 || members.size != sizes[group] {
+			return invariantErrorf("counted %d SKUs in limit group %s, expected %d", sizes[group], group.String(), members.size)
+		}
+	}
+	return nil
 }
 
 // AnchoredSKURowsInGroup iterates over the SKUs of a limit group that this shard anchors, in the order of their
 // creation. The state must not change meanwhile.
 func (s *State) AnchoredSKURowsInGroup(group allocator.LimitGroup) iter.Seq[SKURow] {
 	return func(yield func(SKURow) bool) {
-		for _, member := range s.stock.limitGroups[group] {
+		members := s.stock.limitGroups[group]
+		for member := range members.all() {
 			if b := s.stock.at(member); b.isAnchor && !yield(SKURow{(*View)(&s.persistentState), b}) {
 				return
 			}
@@ -107,10 +129,28 @@ func (s *persistentState) limitGroupOf(line *linePlan) *allocator.LimitGroup {
 func (s *persistentState) buyerUnitsInGroup(
 	buyer *allocator.BuyerHash, group *allocator.LimitGroup,
 ) (units allocator.Quantity) {
-	for _, member := range s.stock.limitGroups[*group] {
-		units += s.buyerUnits(buyer, member)
+	counters := &s.buyerCounters
+	indexes, _ := counters.countersOf(buyer, new(counterBuffer))
+	if len(indexes) == 0 {
+		return 0
+	}
+	if members := s.stock.limitGroups[*group]; members.size < len(indexes) {
+		for member := range members.all() {
+			units += s.buyerUnits(buyer, member)
+		}
+		return units
+	}
+	for _, index := range indexes {
+		if e := counters.entries.At(index); s.stock.isInGroup(e.bucket, group) && !counters.isOutdated(e) {
+			units += e.units
+		}
 	}
 	return units
+}
+
+func (s *stock) isInGroup(bucketNo uint32, group *allocator.LimitGroup) bool {
+	p := &s.at(bucketNo).policy
+	return inLimitGroup(p) && p.LimitGroup == *group
 }
 
 // buyerUnits returns how many units of one bucket count against a buyer's limit.
@@ -121,9 +161,16 @@ func (s *persistentState) buyerUnits(buyer *allocator.BuyerHash, bucketNo uint32
 // bucketsOfSKUAndGroup returns the buckets of a SKU and of the other SKUs in its limit group. If this shard has no
 // bucket of a SKU, it has never sold any of its units.
 func (s *persistentState) bucketsOfSKUAndGroup(sku allocator.SKU, group allocator.LimitGroup) []uint32 {
-	buckets := s.stock.limitGroups[group]
-	if bucketNo, known := s.stock.find(sku); known && !slices.Contains(buckets, bucketNo) {
-		return append([]uint32{bucketNo}, buckets...)
+	var buckets []uint32
+	if bucketNo, ok := s.findSKUOutsideGroup(sku, &group); ok {
+		buckets = append(buckets, bucketNo)
 	}
-	return buckets
+	members := s.stock.limitGroups[group]
+	return slices.AppendSeq(buckets, members.all())
+}
+
+// findSKUOutsideGroup returns the bucket of a SKU, unless this shard has none or it is in the limit group.
+func (s *persistentState) findSKUOutsideGroup(sku allocator.SKU, group *allocator.LimitGroup) (bucketNo uint32, ok bool) {
+	bucketNo, ok = s.stock.find(sku)
+	return bucketNo, ok && !s.stock.isInGroup(bucketNo, group)
 }

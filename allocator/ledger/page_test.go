@@ -295,8 +295,8 @@ func TestBuyerCountersAreReused(t *testing.T) {
 		}
 		slots[slot] = 3
 	}
-	if p.entries.Len() != 300 || p.byBuyerAndBucket.Len() != 300 {
-		t.Errorf("%d entries, %d in use, want 300", p.entries.Len(), p.byBuyerAndBucket.Len())
+	if p.entries.Len() != 300 || p.byBuyer.len() != 300 {
+		t.Errorf("%d entries, %d in use, want 300", p.entries.Len(), p.byBuyer.len())
 	}
 	for slot, units := range slots {
 		e := p.entries.At(slot - 1)

@@ -1,38 +1,35 @@
 package ledger
 
-import (
-	"slices"
+import "stockade/allocator"
 
-	"stockade/allocator"
-)
-
-// updateWatchedList adds a bucket to the sorted list of watched buckets, or removes it. The list is derived from
-// the policies, and is not part of a snapshot.
+// updateWatchedList adds a bucket to the watched buckets, or removes it. The set is derived from the policies, and is
+// not part of a snapshot.
 func (s *stock) updateWatchedList(bucketNo uint32, watch bool) {
-	i, found := slices.BinarySearch(s.bucketsWatchedForMetrics, bucketNo)
-	switch {
-	case watch && !found:
-		s.bucketsWatchedForMetrics = slices.Insert(s.bucketsWatchedForMetrics, i, bucketNo)
-	case !watch && found:
-		s.bucketsWatchedForMetrics = slices.Delete(s.bucketsWatchedForMetrics, i, i+1)
+	if watch {
+		s.bucketsWatchedForMetrics.add(bucketNo)
+	} else {
+		s.bucketsWatchedForMetrics.remove(bucketNo)
 	}
 }
 
 // WatchedSKUStocks returns the stock levels of up to limit SKUs that have their own metric series and a bucket in this
 // shard, oldest bucket first.
 func (s *persistentState) WatchedSKUStocks(limit int) []allocator.WatchedSKUStock {
-	numbers := s.stock.bucketsWatchedForMetrics
-	all := make([]allocator.WatchedSKUStock, min(len(numbers), limit))
-	for i := range all {
-		b := s.stock.at(numbers[i])
-		all[i] = allocator.WatchedSKUStock{
+	watched := &s.stock.bucketsWatchedForMetrics
+	all := make([]allocator.WatchedSKUStock, 0, min(watched.size, limit))
+	for bucketNo := range watched.all() {
+		if len(all) == limit {
+			break
+		}
+		b := s.stock.at(bucketNo)
+		all = append(all, allocator.WatchedSKUStock{
 			SKU:         b.sku().Clone(),
 			Available:   b.accounts[accountAvailable],
 			Reserved:    b.accounts[accountReserved],
 			Committed:   b.accounts[accountCommitted],
 			SafetyStock: b.accounts[accountSafety],
 			InTransit:   b.inTransit,
-		}
+		})
 	}
 	return all
 }

@@ -280,7 +280,7 @@ func (r snapshotReader) readBuyerCounters(s *State) {
 		index := p.entries.AppendZero(p.copyOnWriteEpoch)
 		*p.entries.Edit(index, p.copyOnWriteEpoch) = e
 		if e.units != 0 && e.buyer != (allocator.BuyerHash{}) {
-			p.byBuyerAndBucket.Insert(hashBuyerAndBucket(&e.buyer, e.bucket), index)
+			p.addToIndex(index)
 		}
 	}
 }
@@ -430,6 +430,7 @@ func (r snapshotReader) readWaitlist(s *State) {
 		}
 		l.entries = append(l.entries, t)
 		l.minEntryUnits = min(l.minEntryUnits, t.units)
+		l.maxBlockedUntil = max(l.maxBlockedUntil, t.blockedUntil)
 	}
 	if r.Version > 3 {
 		l.setAsideDeadline, l.shouldSetAside = r.readTime("waitlist accumulation deadline"), r.Uint64Bool()

@@ -15,8 +15,8 @@ import "stockade/allocator"
 // contains the configuration. See activateShard for the other shards.
 func (s *State) SetActiveShardCount(shards int) {
 	s.numActiveShards = max(shards, s.cfg.InUse)
-	if s.SpareShardsActivated() && s.buyerCounters.skuCountByBuyer == nil {
-		s.buyerCounters.skuCountByBuyer = s.buyerCounters.countSKUsByBuyer()
+	if s.SpareShardsActivated() {
+		s.buyerCounters.keepsBuyersAfterSplit = true
 	}
 }
 
@@ -40,8 +40,10 @@ func (s *persistentState) shardsLeftInactiveBySplit() int {
 // reassignedToOtherHome reports whether a split has assigned the new requests of a buyer, or of a key without a buyer,
 // to another shard.
 func (s *persistentState) reassignedToOtherHome(key *allocator.Key, buyer *allocator.BuyerHash) bool {
-	return s.SpareShardsActivated() && allocator.HomeShard(*key, *buyer, s.numActiveShards) != s.cfg.Shard &&
-		s.buyerCounters.skuCountByBuyer[*buyer] == 0
+	if !s.SpareShardsActivated() || allocator.HomeShard(*key, *buyer, s.numActiveShards) == s.cfg.Shard {
+		return false
+	}
+	return !s.buyerCounters.keepsBuyersAfterSplit || !s.buyerCounters.hasCounters(buyer)
 }
 
 // IsHomeFor reports whether this shard processes an encoded command, and returns the command's home shard. After a
@@ -66,27 +68,4 @@ func (s *persistentState) HasSeenKeyOfReserve(cmd []byte) bool {
 		_, _, ok = s.records.FindByKey(&key)
 	}
 	return ok
-}
-
-// countSKUsByBuyer returns the number of SKUs of which each buyer has units.
-func (c *buyerCounters) countSKUsByBuyer() map[allocator.BuyerHash]uint32 {
-	buyers := make(map[allocator.BuyerHash]uint32)
-	for index := range uint32(c.entries.Len()) {
-		if e := c.entries.At(index); e.buyer != (allocator.BuyerHash{}) && e.units != 0 {
-			buyers[e.buyer]++
-		}
-	}
-	return buyers
-}
-
-// adjustSKUCount adds delta to the number of SKUs of which a buyer has units. delta is 1, or ^uint32(0) to subtract
-// one.
-func (c *buyerCounters) adjustSKUCount(buyer *allocator.BuyerHash, delta uint32) {
-	if c.skuCountByBuyer == nil {
-		return
-	}
-	c.skuCountByBuyer[*buyer] += delta
-	if c.skuCountByBuyer[*buyer] == 0 {
-		delete(c.skuCountByBuyer, *buyer)
-	}
 }

@@ -43,7 +43,8 @@ type waitlists struct {
 // waitlist is the waitlist of one SKU.
 type waitlist struct {
 	bucket           uint32
-	minEntryUnits    uint32 // No entry requests fewer units than this.
+	minEntryUnits    uint32           // No entry requests fewer units than this.
+	maxBlockedUntil  allocator.Millis // No entry is blocked for longer. It is not part of a snapshot.
 	entries          []waitlistEntry
 	shouldSetAside   bool             // The SKU is sold out, so incoming units are set aside for the first entry.
 	setAsideDeadline allocator.Millis // When the set-aside units go to later entries, or zero.
@@ -89,6 +90,7 @@ func (w *waitlists) addOrRemove(bucketNo uint32, entry waitlistEntry) bool {
 	l := &w.lists[at]
 	l.entries = append(l.entries, entry)
 	l.minEntryUnits = min(l.minEntryUnits, entry.units)
+	l.maxBlockedUntil = max(l.maxBlockedUntil, entry.blockedUntil)
 	return true
 }
 
@@ -445,6 +447,9 @@ func (s *State) serveDueWaitlists() error {
 	s.waitlists.nextDueAt = 0
 	for _, l := range slices.Clone(s.waitlists.lists) { // Serving a waitlist can remove it.
 		s.settleAvailableUnits(l.bucket)
+		if l.maxBlockedUntil <= s.clock.now {
+			continue
+		}
 		for _, t := range l.entries {
 			s.waitlists.scheduleIfFuture(s.clock.now, t.blockedUntil)
 		}
