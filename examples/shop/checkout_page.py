@@ -11,9 +11,9 @@ from catalog import ITEMS
 from checkout import deadline
 from flash_sale import OFFER_SECONDS, UNSEEN_OFFER, FlashSaleCheckouts
 from live_stock import Stock
-from messages import HEADINGS, REASONS, REASONS_FOR_STAFF
+from messages import HEADINGS, OMISSIONS, REASONS, REASONS_FOR_STAFF
 from order_changes import changed_lines, has_partly_shipped, overpayment
-from pages import page, price, table
+from pages import page, price, table, warning
 from payments import TEST_CARDS
 from stockade import Line, Reservation
 
@@ -26,10 +26,11 @@ class Progress(NamedTuple):
     place: int | None  # On the waitlist.
     payments: list[Row]
     parcel: list[Line]
+    omission: str | None  # The reason why the cart lacks the socks that the buyer chose.
 
 
 def render(row: Row, order: Reservation | None, progress: Progress, stock: Stock) -> str:
-    place, payments, parcel = progress
+    place, payments, parcel, omission = progress
     lines = json.loads(row["lines"])
     summary = {"Order number": row["order_id"], "Buyer": row["buyer_id"], "Items": describe(lines)}
     changed = changed_lines(row, order)
@@ -51,6 +52,7 @@ def render(row: Row, order: Reservation | None, progress: Progress, stock: Stock
     <div><h1>{heading(row, order)}</h1>{deadline_notice(row)}</div>
   </div>
   {alert(row)}
+  {warning(OMISSIONS[omission]) if omission else ""}
   {waitlist_notice(row, place)}
   {order_notice(row, order)}
   {backorder_notice(order)}
@@ -92,10 +94,6 @@ def alert(row: Row) -> str:
         if reason == "insufficient-stock":
             text += " To join the waitlist instead, leave this checkout first."
     return warning(text)
-
-
-def warning(text: str) -> str:
-    return f'<p class="notice warning" role="alert">{escape(text)}</p>'
 
 
 def order_notice(row: Row, order: Reservation | None) -> str:

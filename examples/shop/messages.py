@@ -30,6 +30,12 @@ REASONS = {
     "order-canceled": "The shop has canceled your order.",
 }
 
+OMISSIONS = {
+    "waitlist": "We removed the socks from your cart, because the waitlist is only for shoes."
+                " Once your shoes are reserved, you can edit the cart to add them.",
+    "sold-out": "We removed the socks from your cart, because they are sold out.",
+}
+
 # These reasons come from a shipment or a refund.
 REASONS_FOR_STAFF = {
     "order-changed": "The parcel differs from the cart, because staff canceled, exchanged or shipped units.",

@@ -25,6 +25,10 @@ def message(title: str, text: str, link: str = "/", link_text: str = "Back to th
 </section>""")
 
 
+def warning(text: str) -> str:
+    return f'<p class="notice warning" role="alert">{escape(text)}</p>'
+
+
 def table(rows: dict[str, str]) -> str:
     cells = "".join(f'<tr><th scope="row">{escape(name)}<td>{escape(value)}' for name, value in rows.items())
     return f"<table>{cells}</table>"

@@ -7,7 +7,7 @@ from sqlite3 import Row
 
 from catalog import ITEMS, MAX_PAIRS, SIZES
 from live_stock import Stock
-from pages import page, price
+from pages import page, price, warning
 
 EDIT_CONTROLS = '<div class="actions"><button class="primary">Update the cart</button></div>'
 
@@ -18,7 +18,8 @@ def render(order_id: str, stock: Stock | None, row: Row | None = None) -> str:
     return form_page(order_id, stock, cart, row["buyer_id"] if row else "", row)
 
 
-def form_page(order_id: str, stock: Stock | None, cart: dict[str, int], buyer: str, row: Row | None) -> str:
+def form_page(order_id: str, stock: Stock | None, cart: dict[str, int], buyer: str, row: Row | None,
+              *, error: str = "") -> str:
     """Returns the page with a filled-in form. If row is set, the page links to that earlier checkout."""
     is_editing = bool(row and row["state"] == "reserved")
 
@@ -60,8 +61,10 @@ def form_page(order_id: str, stock: Stock | None, cart: dict[str, int], buyer: s
     {socks}
     <div class="fields">
       <label>Pairs <select name="quantity" required>{quantities}</select></label>
-      <label>Your name <input name="buyer" value="{escape(buyer)}" maxlength="32" autocomplete="name" required></label>
+      <label>Your name <input name="buyer" value="{escape(buyer)}" maxlength="32" autocomplete="name" required
+        {"autofocus" if error else ""}></label>
     </div>
+    {warning(error) if error else ""}
     {EDIT_CONTROLS if is_editing else launch_controls(stock or {}, row)}
   </form>
 </article>""")
@@ -104,6 +107,7 @@ def launch_controls(stock: Stock, row: Row | None) -> str:
     offers_waitlist = was_rejected or any(stock[sku]["offers_waitlist"] for sku in SIZES if sku in stock)
     return f"""<div class="actions">
       <button id="check-out" class="primary">Check out</button>
+      <button id="take-fewer" type="button" class="primary" hidden></button>
       <button name="waitlist" value="1" {"" if offers_waitlist else "hidden"}>Join the waitlist</button>
       <button id="stop" type="button">Stop waiting</button>
     </div>

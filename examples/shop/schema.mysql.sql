@@ -38,3 +38,9 @@ CREATE TABLE IF NOT EXISTS parcels (
   request_key VARCHAR(128) PRIMARY KEY,  -- of the ship request, which the checkout refers to
   `lines`     MEDIUMTEXT NOT NULL        -- as JSON
 ) ENGINE = InnoDB CHARACTER SET utf8mb4 COLLATE utf8mb4_bin;
+
+-- Only omissions.py uses this table.
+CREATE TABLE IF NOT EXISTS omissions (
+  checkout_id VARCHAR(32) PRIMARY KEY,
+  reason      VARCHAR(32) NOT NULL
+) ENGINE = InnoDB CHARACTER SET utf8mb4 COLLATE utf8mb4_bin;

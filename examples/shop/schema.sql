@@ -27,3 +27,9 @@ CREATE TABLE IF NOT EXISTS parcels (
   request_key TEXT PRIMARY KEY,  -- of the ship request, which the checkout refers to
   lines       TEXT NOT NULL      -- as JSON
 );
+
+-- Only omissions.py uses this table.
+CREATE TABLE IF NOT EXISTS omissions (
+  checkout_id TEXT PRIMARY KEY,
+  reason      TEXT NOT NULL
+);

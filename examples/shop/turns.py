@@ -1,11 +1,13 @@
 """Serves a buyer at the buyer's turn. Stockade computes and enforces the turns, so the shop keeps no queue."""
 
+import json
 from sqlite3 import Row
 from typing import Literal, TypedDict
 
 from catalog import MAX_PAIRS, catalog_price
 from flash_sale import FlashSaleCheckouts
 from live_stock import has_ended, is_gone, offers_waitlist, unix_ms
+from omissions import Reason, record_omission
 from stockade import Line, StockadeError
 
 
@@ -21,18 +23,26 @@ class Served(TypedDict):
     checkout_id: str
 
 
+class TooFew(TypedDict):
+    """Fewer pairs are left than the buyer wants. The buyer chooses between those pairs and the waitlist."""
+
+    outcome: Literal["too-few"]
+    pairs_left: int
+
+
 class NotServed(TypedDict):
     outcome: Literal["gone", "ended", "retry"]
 
 
-Outcome = Early | Served | NotServed
+Outcome = Early | Served | TooFew | NotServed
 
 
 def take_turn(checkouts: FlashSaleCheckouts, order_id: str, buyer_id: str, lines: list[Line],
               wants_waitlist: bool = False) -> Outcome:
     """Reserves the cart, or joins the waitlist of its first line. A call before the buyer's turn writes nothing.
 
-    With wants_waitlist, the buyer joins even if all pairs are paid for, and waits for a restock.
+    If other lines are sold out, or the buyer joins the waitlist, the checkout has only the first line, and says why.
+    With wants_waitlist, the buyer joins even if too few pairs are left, or all are paid for, and waits for a restock.
     """
     shoes = lines[0]
     if shoes["quantity"] > MAX_PAIRS:  # Stockade would report this only at the turn.
@@ -54,11 +64,43 @@ def take_turn(checkouts: FlashSaleCheckouts, order_id: str, buyer_id: str, lines
             return {"outcome": "gone"}
         is_sold_out = availability["sold_out"]
 
+    def outcome_of_shoes(row: Row, reason: Reason) -> Outcome:
+        if len(json.loads(row["lines"])) < len(lines):
+            record_omission(checkouts.db, row["id"], reason)
+        return outcome_of(row)
+
     if not is_sold_out:
         row = checkouts.start(order_id, buyer_id, lines, catalog_price(lines))
-        if (row["state"], row["reason"]) != ("failed", "insufficient-stock"):
+        if not lacks_stock(row):
             return outcome_of(row)
-    return outcome_of(checkouts.join_waitlist(order_id, buyer_id, shoes, catalog_price([shoes])))
+        try:
+            pairs_left, are_extras_sold_out = read_shortage(checkouts, lines)
+        except StockadeError:
+            return {"outcome": "retry"}
+        if 0 < pairs_left < shoes["quantity"] and not wants_waitlist:
+            return {"outcome": "too-few", "pairs_left": pairs_left}
+        if pairs_left >= shoes["quantity"] and are_extras_sold_out:
+            row = checkouts.start(order_id, buyer_id, [shoes], catalog_price([shoes]))
+            if not lacks_stock(row):
+                return outcome_of_shoes(row, "sold-out")
+    return outcome_of_shoes(checkouts.join_waitlist(order_id, buyer_id, shoes, catalog_price([shoes])), "waitlist")
+
+
+def lacks_stock(row: Row) -> bool:
+    return (row["state"], row["reason"]) == ("failed", "insufficient-stock")
+
+
+def read_shortage(checkouts: FlashSaleCheckouts, lines: list[Line]) -> tuple[int, bool]:
+    """Returns the number of pairs that are left, and whether another line lacks stock.
+
+    The reads are strong, because a cached one can still show the units that the cart has just missed.
+    """
+    shoes, *extras = lines
+
+    def units_left(line: Line) -> int:
+        return checkouts.stockade.availability(line["sku"], consistency="strong")["available"]
+
+    return units_left(shoes), any(units_left(line) < line["quantity"] for line in extras)
 
 
 def outcome_of(row: Row) -> Outcome:

@@ -2,6 +2,7 @@
 
 import json
 import time
+from contextlib import suppress
 from http import HTTPStatus
 from http.cookies import SimpleCookie
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -17,6 +18,7 @@ from checkout import OrderBusy
 from flash_sale import FlashSaleCheckouts
 from fulfillment import FulfillmentCheckouts
 from live_stock import REFRESH_SECONDS, LiveStock, Stock, read_stock
+from omissions import find_omission
 from orders import is_order_number, new_order_number
 from payments import TEST_CARDS
 from stockade import Line, Reservation, StockadeError
@@ -51,6 +53,8 @@ def order_of(form: dict[str, str]) -> tuple[str, str, list[Line]]:
     """Returns the order number, the buyer and the lines. The shoes are the first line."""
     # A real shop takes the buyer from its login session. Here, anyone can enter any name, and get another turn.
     order_id, buyer_id = form.get("order", ""), form.get("buyer", "").strip()
+    if not buyer_id:
+        raise ValueError("Enter your name.")
     if not all(text.isprintable() and 0 < len(text.encode()) <= 128 for text in (order_id, buyer_id)):
         raise ValueError("Your name and the order number must each have 1 to 128 bytes of text.")
     return order_id, buyer_id, [{"sku": sku, "quantity": quantity} for sku, quantity in cart_of(form).items()]
@@ -135,6 +139,8 @@ class Handler(BaseHTTPRequestHandler):
     def check_out(self, form: dict[str, str]) -> None:
         try:
             self.show(self.start(form))
+        except ValueError as error:
+            self.reject_form(form, str(error))
         except OrderBusy as busy:
             row = self.checkouts.get(busy.checkout_id)
             if is_placed(row):  # The buyer has gone back to the form of an order that is already paid.
@@ -144,6 +150,14 @@ class Handler(BaseHTTPRequestHandler):
                 link = f"/checkouts/{row['id']}"
                 page = pages.message("Your cart was not changed", text, link, "Go to your checkout")
             self.respond(409, page)
+
+    def reject_form(self, form: dict[str, str], error: str) -> None:
+        """Shows the form again, with the buyer's choices and the reason for its rejection."""
+        cart: dict[str, int] = {}
+        with suppress(ValueError):  # The page offers no invalid cart, so only a program can send one.
+            cart = cart_of(form)
+        page = product_page.form_page(form["order"], self.stock, cart, form.get("buyer", ""), None, error=error)
+        self.respond(400, page)
 
     def start(self, form: dict[str, str]) -> Row:
         order_id, buyer_id, lines = order_of(form)
@@ -191,7 +205,8 @@ class Handler(BaseHTTPRequestHandler):
             if order:
                 row = self.checkouts.end_if_released(row, order)
             place = self.checkouts.places.get(row["id"])
-            progress = checkout_page.Progress(place, payments, self.checkouts.parcel(row))
+            omission = find_omission(self.checkouts.db, row)
+            progress = checkout_page.Progress(place, payments, self.checkouts.parcel(row), omission)
             self.respond(200, checkout_page.render(row, order, progress, stock or {}))
 
     def reservation(self, row: Row) -> Reservation | None:

@@ -46,7 +46,7 @@ const fastClock = `{
 		if (path === '/turn' && sessionStorage.isOffline) throw new TypeError('The network is down');
 		if (path === '/stock.json') stockReads++;
 		const response = await realFetch(path, options);
-		if (path === '/turn' && (await response.clone().json()).outcome !== 'retry') calls++;
+		if (path === '/turn' && response.ok && (await response.clone().json()).outcome !== 'retry') calls++;
 		return response;
 	};
 }`
@@ -77,8 +77,8 @@ type shopPage struct {
 func TestShopLaunch(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t, startDevCluster(t), throttling...)
-	for sku, pairs := range map[string]int{"shoe-41": 1, "shoe-42": 3, "shoe-43": 0} {
-		b.callAPI(http.MethodPut, b.adminURL+"/v1/skus/"+sku, fmt.Sprintf(`{"on_hand":%d}`, pairs), nil)
+	for sku, units := range map[string]int{"shoe-41": 1, "shoe-42": 3, "shoe-43": 0, "socks": 0} {
+		b.callAPI(http.MethodPut, b.adminURL+"/v1/skus/"+sku, fmt.Sprintf(`{"on_hand":%d}`, units), nil)
 	}
 	s := shopPage{browser: b, url: startCDN(t, startShop(t, b.dataURL))}
 	script := cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: fastClock}
@@ -94,6 +94,8 @@ func TestShopLaunch(t *testing.T) {
 		step{"lost responses", s.checkLostResponses},
 		step{"late visitor", s.checkLateVisitor},
 		step{"end during the draw", s.checkEndDuringDraw},
+		step{"blank name", s.checkBlankName},
+		step{"too few pairs", s.checkTooFewPairs},
 		step{"size comes back", s.checkSizeComesBack},
 	)
 }

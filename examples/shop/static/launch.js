@@ -16,6 +16,7 @@ const STOCK_LAG_MS = 5000
  * The response of POST /turn, as turns.py defines it.
  * @typedef {{ outcome: 'early', turn_ms: number }
  *   | { outcome: 'checkout', checkout_id: string }
+ *   | { outcome: 'too-few', pairs_left: number }
  *   | { outcome: 'gone' | 'ended' | 'retry' }} Outcome
  */
 
@@ -41,6 +42,7 @@ let stock = {}
 let plan
 /** @type {Rejection | undefined} */
 let rejection
+let pairsLeft = 0 // It is set while the buyer chooses between too few pairs and the waitlist.
 let wantsWaitlist = false
 let hasOrder = false
 let isCalling = false
@@ -86,6 +88,7 @@ function startWaiting(isForWaitlist) {
   wantsWaitlist = isForWaitlist
   saveForm()
   rejection = undefined
+  pairsLeft = 0
   plan = { callAtMs: 0, step: 'ask', level: chosenLevel(), mustCall: true, backoffMs: RETRY_MS }
   update()
   view.revealStatus()
@@ -160,6 +163,9 @@ function planNextCall(current, result) {
     // If the shop's clock is ahead of Stockade's, the turn seems to have passed. The page must not call in a loop.
     const callAtMs = Math.max(result.turn_ms, nowMs + COUNTDOWN_MS)
     plan = { ...current, callAtMs, step: 'turn', mustCall: false, backoffMs: RETRY_MS }
+  } else if (result.outcome === 'too-few') {
+    stopWaiting()
+    pairsLeft = result.pairs_left
   } else if (result.outcome === 'gone' || result.outcome === 'ended') {
     stopWaiting(result.outcome)
   } else {
@@ -242,12 +248,19 @@ function describeRejection({ reason, sku, atMs }, nowMs) {
   return isStockCurrent && !level.is_gone ? `You can try size ${size} again.` : `Sorry, size ${size} is gone.`
 }
 
+/** @returns {string} */
+function describeTooFew() {
+  const pairs = pairsLeft === 1 ? '1 pair is' : `${pairsLeft} pairs are`
+  return `Only ${pairs} left in size ${view.sizeOf(view.chosenSku())}. Nothing is reserved yet.`
+}
+
 /**
  * Takes the plan's next step if it is due, and updates the countdown and the status.
  * @returns {void}
  */
 function update() {
   clearTimeout(timer)
+  view.showChoices(chosenLevel(), pairsLeft)
   const nowMs = shopTime()
   if (nowMs === undefined || !hasOrder) { // poll calls again when it has both.
     view.showStatus(plan ? 'One moment, please.' : '', Boolean(plan))
@@ -261,6 +274,7 @@ function update() {
   view.showTurn(plan?.step === 'turn' && !level?.is_paused ? plan.callAtMs - nowMs : 0)
   if (plan) view.showStatus(describePlan(plan), true)
   else if (isOpeningCheckout) view.showStatus('One moment, please.', true)
+  else if (pairsLeft) view.showStatus(describeTooFew(), false)
   else view.showStatus(rejection ? describeRejection(rejection, nowMs) : '', false)
 
   const untilCallMs = plan && !isCalling ? plan.callAtMs - nowMs : COUNTDOWN_MS
@@ -299,6 +313,7 @@ async function loadStock(signal) {
   const response = await fetch('/stock.json', { signal, credentials: 'omit', cache: 'no-store' })
   if (response.ok) stock = (await response.json()) ?? stock
   view.showStock(stock)
+  view.showChoices(chosenLevel(), pairsLeft)
 }
 
 /**
@@ -324,8 +339,13 @@ view.form.addEventListener('submit', (event) => {
   if (!plan) startWaiting(event.submitter === view.waitlistButton)
 })
 view.form.addEventListener('change', () => {
-  view.showStock(stock)
+  pairsLeft = 0
+  view.showChoices(chosenLevel(), pairsLeft)
   if (plan) saveForm()
+})
+view.fewerButton.addEventListener('click', () => {
+  view.setQuantity(pairsLeft)
+  startWaiting(false)
 })
 view.stopButton.addEventListener('click', () => {
   stopWaiting()

@@ -29,6 +29,7 @@ function find(selector, type) {
 
 export const form = find('.product form', HTMLFormElement)
 export const waitlistButton = find('[name=waitlist]', HTMLButtonElement)
+export const fewerButton = find('#take-fewer', HTMLButtonElement)
 export const stopButton = find('#stop', HTMLButtonElement)
 const checkOutButton = find('#check-out', HTMLButtonElement)
 const fairness = find('#fairness', HTMLElement)
@@ -85,6 +86,14 @@ export function fillForm(values) {
 }
 
 /**
+ * @param {number} pairs
+ * @returns {void}
+ */
+export function setQuantity(pairs) {
+  find('[name=quantity]', HTMLSelectElement).value = String(pairs)
+}
+
+/**
  * @param {Stock} stock
  * @returns {void}
  */
@@ -95,7 +104,19 @@ export function showStock(stock) {
     find(`[data-sku="${sku}"] input`, HTMLInputElement).disabled = false
     find(`[data-sku="${sku}"] small`, HTMLElement).textContent = level.label
   }
-  waitlistButton.hidden = !stock[chosenSku()]?.offers_waitlist
+}
+
+/**
+ * Shows the buttons for the chosen size. If too few pairs are left, the buyer can take those, or wait for more.
+ * @param {Level | undefined} level
+ * @param {number} pairsLeft It is 0 unless the shop has reported too few pairs.
+ * @returns {void}
+ */
+export function showChoices(level, pairsLeft) {
+  checkOutButton.hidden = pairsLeft > 0
+  fewerButton.hidden = pairsLeft === 0
+  fewerButton.textContent = pairsLeft === 1 ? 'Reserve 1 pair' : `Reserve ${pairsLeft} pairs`
+  waitlistButton.hidden = pairsLeft === 0 && !level?.offers_waitlist
 }
 
 /**

@@ -9,6 +9,7 @@ from catalog import ITEMS, Item
 from checkout import SCHEMA
 from database import Database
 from live_stock import LiveStock, Stock, level
+from omissions import find_omission
 from stockade import Line
 from tests.cluster import Cluster, wait_until
 from tests.faults import intercept
@@ -34,6 +35,11 @@ class TurnTest(unittest.TestCase):
 
     def take_turn(self, buyer: str, shop: ShopCheckouts | None = None) -> Outcome:
         return take_turn(shop or self.sale.shop(), "order-" + buyer, buyer, self.lines)
+
+    def add_extra(self, on_hand: int) -> None:
+        extra = self.sale.add_size("extra", on_hand)
+        ITEMS[extra] = Item("Socks", 10)
+        self.lines.append({"sku": extra, "quantity": 1})
 
     def wait_for_label(self, label: str) -> None:
         """Waits until reads of the size have seen the earlier changes."""
@@ -93,12 +99,25 @@ class TurnTest(unittest.TestCase):
 
     def test_retry_of_a_cart_with_an_extra_finds_the_waitlist_entry(self) -> None:
         self.take_turn("rival")
-        extra = self.sale.add_size("extra", on_hand=1)
-        ITEMS[extra] = Item("Socks", 10)
-        self.lines.append({"sku": extra, "quantity": 1})
+        self.add_extra(on_hand=1)
         entry = self.take_turn("ann")
         self.sale.expect_state("waiting")
         self.assertEqual(self.take_turn("ann"), entry)
+        self.assertEqual(find_omission(self.sale.db, self.sale.row()), "waitlist")
+
+    def test_sold_out_extra_does_not_cost_the_pair(self) -> None:
+        self.add_extra(on_hand=0)
+        checkout = self.take_turn("ann")
+        self.sale.expect("reserved", reserved=1)
+        self.assertEqual(find_omission(self.sale.db, self.sale.row()), "sold-out")
+        self.assertEqual(self.take_turn("ann"), checkout)
+
+    def test_buyer_chooses_if_too_few_pairs_are_left(self) -> None:
+        self.lines[0]["quantity"] = 2
+        self.assertEqual(self.take_turn("ann"), {"outcome": "too-few", "pairs_left": 1})
+        take_turn(self.sale.shop(), "order-ann", "ann", self.lines, wants_waitlist=True)
+        self.sale.expect_state("waiting")
+        self.assertIsNone(find_omission(self.sale.db, self.sale.row()))
 
     def test_write_outlasts_the_lock_of_a_stalled_process(self) -> None:
         other_process = Database(self.cluster.path / f"{self.sale.group}-shop.db", SCHEMA)
