@@ -44,13 +44,29 @@ func nodeFindings(cluster *api.Cluster, n *api.Node) (findings []finding) {
 		})
 	}
 	if n.State == "drained" {
-		findings = append(findings, finding{
-			Check: checkNameNodes, Command: "stockade cluster undrain " + n.ID,
-			Condition: fmt.Sprintf("node %s is drained and leads no shards", n.ID),
-			Do:        "Undrain the node when its maintenance is complete.",
-		})
+		findings = append(findings, drainedFinding(cluster, n))
 	}
 	return findings
+}
+
+// drainedFinding reports a drained node, which leads its shards until other nodes have taken them over.
+func drainedFinding(cluster *api.Cluster, n *api.Node) finding {
+	f := finding{
+		Check: checkNameNodes, Command: "stockade cluster undrain " + n.ID,
+		Condition: fmt.Sprintf("node %s is drained and leads no shards", n.ID),
+		Do:        "Undrain the node when its maintenance is complete.",
+	}
+	ledShards := 0
+	for i := range cluster.Shards {
+		if leader := cluster.Shards[i].Leader; leader != nil && *leader == n.ID {
+			ledShards++
+		}
+	}
+	if ledShards > 0 {
+		f.Condition = fmt.Sprintf("node %s is drained and still leads %s", n.ID, wording.Count(ledShards, "shard"))
+		f.Do = "Do not stop the node until it has transferred its leadership. " + f.Do
+	}
+	return f
 }
 
 func hasFullMemory(n *api.Node) bool { return n.Alive && n.MemoryUsed >= 1 }
