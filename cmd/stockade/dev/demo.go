@@ -2,10 +2,14 @@ package dev
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
+	"sync"
 	"time"
 
+	"stockade/cmd/stockade/admin"
 	"stockade/internal/sleep"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -17,6 +21,7 @@ import (
 type demo struct {
 	client  *client.Client
 	cluster *cluster
+	stop    func() // It ends the demo, and logs that the cluster requires a token.
 }
 
 // These constants shape the simulated flash sale of one SKU.
@@ -128,10 +133,22 @@ func (d *demo) generateBuyers(ctx context.Context, sku string, rate func(time.Du
 	}
 }
 
-// ensureSKU creates a SKU if it does not exist. It logs a failure instead of returning it.
+// ensureSKU creates a SKU if it does not exist. It retries until ctx is canceled, because a visitor may have killed
+// the node that it calls, and the sale of a missing SKU would never end.
 func (d *demo) ensureSKU(ctx context.Context, sku string, units int64) {
-	if err := d.cluster.createSKU(ctx, sku, units); err != nil && ctx.Err() == nil {
-		d.cluster.Log.Warn("failed to create demo SKU", "sku", sku, "error", err)
+	for hasLogged := false; ctx.Err() == nil; hasLogged = true {
+		err := d.cluster.createSKU(ctx, sku, units)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		if problem, ok := errors.AsType[*admin.Problem](err); ok && problem.Status == http.StatusUnauthorized {
+			d.stop()
+			return
+		}
+		if !hasLogged {
+			d.cluster.Log.Warn("failed to create demo SKU; retrying", "sku", sku, "error", err)
+		}
+		sleep.For(ctx, createSKURetryInterval)
 	}
 }
 
@@ -144,6 +161,9 @@ func (d *demo) simulateBuyer(ctx context.Context, sku string, o order) {
 		TTLSeconds: demoReservationTTLSeconds,
 		BuyerID:    o.buyerID,
 	})
+	if failure, ok := errors.AsType[*client.Error](err); ok && failure.Problem != nil && failure.Problem.Status == http.StatusUnauthorized {
+		d.stop()
+	}
 	if err != nil {
 		return // The SKU is probably sold out.
 	}
@@ -156,7 +176,8 @@ func (d *demo) simulateBuyer(ctx context.Context, sku string, o order) {
 	}
 }
 
-// startDemo starts the simulated sales in the background. They run until ctx is canceled.
+// startDemo starts the simulated sales in the background. They run until ctx is canceled, or until the cluster
+// requires a token.
 func (c *cluster) startDemo(ctx context.Context) error {
 	var nodes []string
 	for i := range c.nodes {
@@ -166,8 +187,14 @@ func (c *cluster) startDemo(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot create the demo client: %w", err)
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	stop := sync.OnceFunc(func() {
+		c.Log.Warn("the demo's buyers have stopped, because the cluster requires an API token; restart the demo without --data-dir to watch them again")
+		cancel()
+	})
 	go func() {
-		(&demo{client: shop, cluster: c}).run(ctx)
+		defer cancel()
+		(&demo{client: shop, cluster: c, stop: stop}).run(ctx)
 		shop.Close()
 	}()
 	return nil
