@@ -3,6 +3,7 @@ package policy
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"reflect"
 
 	"stockade/router/api"
@@ -22,26 +23,44 @@ func (f *Field) HasDefault(r *api.PatchSKURequest) bool {
 	return value.Equal(f.In(r))
 }
 
-// Diff returns the JSON merge patch that turns one policy into another. It returns "" if they are equal.
+// Diff returns the JSON merge patch that turns one policy into another. It returns "" if they are equal. The members are
+// sorted by name.
 func Diff(from, to *api.PatchSKURequest) api.MergePatch {
-	if reflect.DeepEqual(from, to) {
-		return ""
-	}
-	var before, after map[string]json.RawMessage
-	for request, into := range map[*api.PatchSKURequest]*map[string]json.RawMessage{from: &before, to: &after} {
-		text, _ := json.Marshal(request) // A policy can always be encoded and decoded.
-		_ = json.Unmarshal(text, into)
-	}
-	for name, was := range before {
-		if is, has := after[name]; !has {
-			after[name] = json.RawMessage("null")
-		} else if bytes.Equal(was, is) {
-			delete(after, name)
+	before, after := reflect.ValueOf(from).Elem(), reflect.ValueOf(to).Elem()
+	var patch []byte
+	for _, member := range requestMembers {
+		was, is := before.FieldByIndex(member.index), after.FieldByIndex(member.index)
+		if isSame(was, is) {
+			continue
+		}
+		if value := encodeMember(is); !bytes.Equal(value, encodeMember(was)) {
+			patch = fmt.Appendf(patch, `,"%s":%s`, member.name, value)
 		}
 	}
-	if len(after) == 0 {
+	if patch == nil {
 		return ""
 	}
-	patch, _ := json.Marshal(after)
-	return api.MergePatch(patch)
+	return api.MergePatch("{" + string(patch[1:]) + "}")
+}
+
+// isSame reports whether two values of a member are equal without being encoded. Other values may still have the same JSON.
+func isSame(a, b reflect.Value) bool {
+	switch {
+	case a.Kind() == reflect.Pointer:
+		return a.Elem().Equal(b.Elem())
+	case a.Kind() != reflect.Slice:
+		return a.Equal(b)
+	case a.Type() == reflect.TypeFor[json.RawMessage]():
+		return bytes.Equal(a.Bytes(), b.Bytes())
+	}
+	return a.Len() == 0 && b.Len() == 0
+}
+
+// encodeMember returns the JSON of a member in a merge patch, which is null if a request would omit the member.
+func encodeMember(value reflect.Value) []byte {
+	if value.IsZero() || value.Kind() == reflect.Slice && value.Len() == 0 {
+		return []byte("null")
+	}
+	text, _ := json.Marshal(value.Interface()) // A policy can always be encoded.
+	return text
 }

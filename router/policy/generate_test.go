@@ -80,7 +80,7 @@ func restrictedFieldsFile() string {
 		if f.Scope == "" {
 			continue
 		}
-		field := reflect.TypeFor[api.PatchSKURequest]().FieldByIndex(requestIndexes[f.Name])
+		field := reflect.TypeFor[api.PatchSKURequest]().FieldByIndex(f.requestIndex)
 		isSet := "r." + field.Name
 		if f.Kind != Boolean {
 			isSet += fmt.Sprintf(" != %#v", reflect.Zero(field.Type).Interface())

@@ -9,19 +9,35 @@ import (
 	"stockade/router/api"
 )
 
-// requestIndexes maps the JSON name of each field of api.PatchSKURequest to its index in that struct.
-var requestIndexes = func() map[string][]int {
-	indexes := make(map[string][]int)
+// requestMember is a member of the JSON form of api.PatchSKURequest.
+type requestMember struct {
+	name  string
+	index []int // The index of its field in that struct.
+}
+
+// requestMembers is sorted by name.
+var requestMembers = func() (members []requestMember) {
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[api.PatchSKURequest]()) {
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		indexes[name] = f.Index
+		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" {
+			members = append(members, requestMember{name, f.Index})
+		}
 	}
-	return indexes
+	slices.SortFunc(members, func(a, b requestMember) int { return strings.Compare(a.name, b.name) })
+	return members
 }()
+
+// withRequestIndexes locates each field in api.PatchSKURequest.
+func withRequestIndexes(fields []Field) []Field {
+	for i, f := range fields {
+		position := slices.IndexFunc(requestMembers, func(m requestMember) bool { return m.name == f.Name })
+		fields[i].requestIndex = requestMembers[position].index
+	}
+	return fields
+}
 
 // In returns the field of a request, for reading or writing.
 func (f *Field) In(r *api.PatchSKURequest) reflect.Value {
-	return reflect.ValueOf(r).Elem().FieldByIndex(requestIndexes[f.Name])
+	return reflect.ValueOf(r).Elem().FieldByIndex(f.requestIndex)
 }
 
 // InputLabel returns the label of the field's input in the console, which names the unit of a duration.
@@ -43,7 +59,8 @@ func (f *Field) ChoiceValues() (values []string) {
 // ToStored converts a request to the state machine's policy, with defaults for the omitted fields.
 func ToStored(r *api.PatchSKURequest) allocator.Policy {
 	p := allocator.Policy{IsBundle: len(r.Components) > 0, Untracked: !api.IsTracked(r.Tracked)}
-	for _, f := range Fields {
+	for i := range Fields {
+		f := &Fields[i]
 		value := f.In(r)
 		if value.IsZero() && f.Default != nil {
 			value = reflect.ValueOf(f.Default)
@@ -53,11 +70,14 @@ func ToStored(r *api.PatchSKURequest) allocator.Policy {
 		case Seconds:
 			stored.SetInt(value.Int() * 1000)
 		case Choice:
-			stored.SetUint(uint64(max(0, slices.Index(f.ChoiceValues(), value.String()))))
+			choice := slices.IndexFunc(f.Choices, func(o Option) bool { return o.Value == value.String() })
+			stored.SetUint(uint64(max(0, choice)))
 		case Group:
-			stored.Set(reflect.ValueOf(allocator.NewLimitGroup(value.String())))
+			*f.stored(&p).(*allocator.LimitGroup) = allocator.NewLimitGroup(value.String())
+		case Boolean:
+			stored.SetBool(value.Bool())
 		default:
-			stored.Set(value.Convert(stored.Type()))
+			stored.SetInt(value.Int())
 		}
 	}
 	if r.DefaultTTLSeconds == 0 {
@@ -68,7 +88,8 @@ func ToStored(r *api.PatchSKURequest) allocator.Policy {
 
 // FromStored returns the request that sets all Fields to their values in the state machine's policy.
 func FromStored(p *allocator.Policy) (r api.PatchSKURequest) {
-	for _, f := range Fields {
+	for i := range Fields {
+		f := &Fields[i]
 		value, stored := f.In(&r), reflect.ValueOf(f.stored(p)).Elem()
 		switch f.Kind {
 		case Seconds:
@@ -76,9 +97,11 @@ func FromStored(p *allocator.Policy) (r api.PatchSKURequest) {
 		case Choice:
 			value.SetString(f.Choices[stored.Uint()].Value)
 		case Group:
-			value.SetString(stored.Interface().(allocator.LimitGroup).String())
+			value.SetString(f.stored(p).(*allocator.LimitGroup).String())
+		case Boolean:
+			value.SetBool(stored.Bool())
 		default:
-			value.Set(stored.Convert(value.Type()))
+			value.SetInt(stored.Int())
 		}
 	}
 	return r
