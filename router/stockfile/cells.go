@@ -3,6 +3,7 @@ package stockfile
 import (
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 )
@@ -48,6 +49,10 @@ func trimSpaceAndTextMarker(cell string) string {
 // trimSpace removes leading and trailing spaces, including non-breaking and zero-width ones, line breaks and
 // direction marks.
 func trimSpace(s string) string {
+	isVisibleASCII := func(b byte) bool { return b > ' ' && b < utf8.RuneSelf }
+	if s == "" || isVisibleASCII(s[0]) && isVisibleASCII(s[len(s)-1]) {
+		return s
+	}
 	return strings.Trim(s, " \t\n\r\v\f\u0085\u2028\u2029\u00A0\u202F\u2007\u3000\uFEFF\u200B\u200E\u200F")
 }
 

@@ -49,8 +49,8 @@ func (t *table) convertRows() error {
 	mapped := filter(t.mappedColumns(), func(c *column) bool { return !t.hasTrackingMarks(c) })
 	for i, r := range t.Rows {
 		t.convertRow(r, i, mapped)
-		if t.memory.err != nil {
-			return t.memory.err
+		if err := cmp.Or(t.memory.err, t.checkCanceled()); err != nil {
+			return err
 		}
 	}
 	if t.quantityOptions == nil { // Otherwise, the import would create only the untracked items.
@@ -122,7 +122,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 			if !r.skuIsExportedText || !scientificNumber.MatchString(cell) {
 				problem = cmp.Or(problem, t.checkSKUCell(cell, r.skuIsMarkedAsText))
 			}
-		case c.isQuantity() && unlimitedQuantity.MatchString(cell) && !t.IsRestock:
+		case c.isQuantity() && !isPlainInteger(cell) && unlimitedQuantity.MatchString(cell) && !t.IsRestock:
 			problem = nil
 			r.markUntracked(c)
 		case problem != nil: // It is reported below.

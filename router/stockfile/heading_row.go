@@ -15,9 +15,15 @@ const (
 	recognizedHeadingScore = 1000
 )
 
+// firstRowCount returns the number of rows that may contain the headings and the first example of the data.
+func (t *table) firstRowCount() int {
+	explicitLine, _ := strconv.Atoi(t.ExplicitParameters["heading"])
+	return max(maxRowsAboveHeadings, explicitLine) + 2
+}
+
 // readFirstRows returns the cleaned cells of the rows that may contain the headings. It stops early if memory runs out.
 func (t *table) readFirstRows(rows rowSource) (first [][]string) {
-	explicitLine, _ := strconv.Atoi(t.ExplicitParameters["heading"])
+	count := t.firstRowCount()
 	for _, cells := range rows {
 		bytes := memoryPerCell * len(cells)
 		for i := range cells {
@@ -25,7 +31,7 @@ func (t *table) readFirstRows(rows rowSource) (first [][]string) {
 			bytes += len(cells[i])
 		}
 		first = append(first, cells[:min(len(cells), maxColumns)])
-		if t.UseMemory(bytes) != nil || len(first) > max(maxRowsAboveHeadings, explicitLine)+1 {
+		if t.UseMemory(bytes) != nil || len(first) == count {
 			break
 		}
 	}

@@ -88,8 +88,8 @@ func (t *table) claimMemoryForParts(archive *zip.Reader) error {
 	return nil
 }
 
-// rowMeter claims the memory that excelize needs for the largest row of a sheet. It builds a whole row at once, with a
-// copy of the shared string in each cell.
+// rowMeter claims the memory for the largest row of a sheet. Formatting can give each cell its own copy of a shared
+// string.
 type rowMeter struct {
 	file             *File
 	current, largest int

@@ -36,7 +36,10 @@ type notationEvidence struct {
 // collectEvidence parses all cells of the columns in both formats.
 func (t *table) collectEvidence(n notation, columns []*column) (evidence notationEvidence) {
 	for _, c := range columns {
-		for _, cell := range c.cells {
+		for i, cell := range c.cells {
+			if cell == "" || i > 0 && cell == c.cells[i-1] { // The cell adds no evidence.
+				continue
+			}
 			first := n.parse(cell, n.firstFormat)
 			second := n.parse(cell, n.secondFormat)
 			switch {

@@ -31,11 +31,22 @@ var (
 	thousandsSeparatorRemover = strings.NewReplacer(",", "", " ", "")
 )
 
+// isPlainInteger reports whether the text is a whole number in canonical form, without a sign. Most numbers are, and they
+// mean the same in every notation.
+func isPlainInteger(text string) bool {
+	for i := range len(text) {
+		if text[i] < '0' || text[i] > '9' {
+			return false
+		}
+	}
+	return text == "0" || text != "" && text[0] != '0'
+}
+
 // canonicalizeDecimal parses a number whose decimal mark is "point" or "comma". It returns the number in canonical
 // form, which has no thousands separators, no redundant zeros, and a point only before a fraction. It returns an empty
 // string if the text is not a number.
 func canonicalizeDecimal(text, mark string) string {
-	if text == "" || (text[0] != '0' && strings.Trim(text, "0123456789") == "") {
+	if text == "" || isPlainInteger(text) {
 		return text
 	}
 	// NFKC converts full-width digits and all kinds of spaces to ASCII.
@@ -86,6 +97,9 @@ func formatWithUnambiguousPoint(stored string) string {
 
 // parseInteger returns a cell as a whole number in canonical form, or describes why the cell is invalid.
 func (t *table) parseInteger(cell string) (digits string, problem *cellProblem) {
+	if isPlainInteger(cell) {
+		return cell, nil
+	}
 	if match := scientificNumber.FindStringSubmatch(cell); match != nil {
 		return expandScientific(match[1], match[2], match[3])
 	}

@@ -1,14 +1,15 @@
 package stockfile
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"stockade/router/api"
 )
@@ -118,25 +119,46 @@ func (r *Row) mayHaveUnits() bool {
 		isNonZero(r.Counted) || isNonZero(r.previousOnHand)
 }
 
+// typicalMemberBytes is the room that is reserved for the JSON of a policy field.
+const typicalMemberBytes = 32
+
 // AppendPatchMembers appends the row's policy and metadata as members of a JSON object, each after a comma. The
 // result does not depend on the order of the file's columns.
 func (r *Row) AppendPatchMembers(b []byte) []byte {
-	for _, name := range slices.Sorted(maps.Keys(r.Policy)) {
-		value := r.Policy[name]
-		if text, ok := value.(string); ok {
-			value = quoteJSON(text)
+	names := make([]string, 0, 32) // With a constant capacity, the names need no allocation.
+	for name := range r.Policy {
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	b = slices.Grow(b, typicalMemberBytes*len(names)+len(r.metadata))
+	for _, name := range names {
+		b = append(b, `,"`+name+`":`...)
+		switch value := r.Policy[name].(type) {
+		case string:
+			b, _ = jsontext.AppendQuote(b, value) // Invalid UTF-8 is replaced.
+		case int64:
+			b = strconv.AppendInt(b, value, 10)
+		case bool:
+			b = strconv.AppendBool(b, value)
+		default:
+			b = fmt.Append(b, value)
 		}
-		b = fmt.Appendf(b, ",%q:%v", name, value)
 	}
 	if r.metadata != "" {
-		b = append(b, `,"metadata":`+r.metadata...)
+		b = append(b, `,"metadata":`...)
+		b = append(b, r.metadata...)
 	}
 	return b
 }
 
 // PatchJSON returns the row's policy and metadata as an encoded api.PatchSKURequest.
 func (r *Row) PatchJSON() []byte {
-	return fmt.Appendf(nil, "{%s}", bytes.TrimPrefix(r.AppendPatchMembers(nil), []byte(",")))
+	members := r.AppendPatchMembers(nil)
+	if len(members) == 0 {
+		return []byte("{}")
+	}
+	members[0] = '{' // It replaces the first comma.
+	return append(members, '}')
 }
 
 // SetsTracked reports whether the row sets the field tracked to the given value.

@@ -1,15 +1,12 @@
 package stockfile
 
 import (
-	"errors"
 	"math"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/xuri/excelize/v2"
 )
 
 // hiddenSuffix is appended to the heading of a hidden column.
@@ -20,56 +17,58 @@ var (
 	nonDigit          = regexp.MustCompile(`\D`)
 )
 
-// sheetRows iterates over the rows of a sheet, and records any errors in b.err. It reads the stored values, which have
-// the exact numbers, in parallel with the displayed values, which have the formatting of SKUs.
-func (b *workbook) sheetRows(sheet string, layout *sheetLayout, t *table) rowSource {
-	return func(yield func(*Row, []string) bool) {
-		storedRows, storedErr := b.Rows(sheet)
-		displayedRows, displayedErr := b.Rows(sheet)
-		b.err = errors.Join(b.err, storedErr, displayedErr)
-		if b.err != nil {
+// rows iterates over the rows of the sheet, and records any damage in s.err.
+func (s *sheetReader) rows(yield func(*Row, []string) bool) {
+	cursor := &layoutCursor{table: s.table, mergedRanges: s.mergedRanges}
+	firstRowCount := s.table.firstRowCount()
+	for row := range s.allLines {
+		if len(row.cells) == 0 && row.line > firstRowCount && !cursor.hasRangeAt(row.line) {
+			continue
+		}
+		r := &Row{LineNumbers: []int{row.line}}
+		if row.isHidden {
+			r.labels = []string{hiddenLabel}
+		}
+		cells := s.chooseTexts(r, row.cells)
+		cursor.applyMarks(r, row.cells, cells)
+		if !yield(r, cursor.applyMergedRanges(r, cells)) {
 			return
 		}
-		defer func() { b.err = errors.Join(b.err, storedRows.Error(), storedRows.Close(), displayedRows.Close()) }()
-		cursor := newLayoutCursor(layout, t)
-		for line := 1; storedRows.Next() && displayedRows.Next(); line++ {
-			r := &Row{LineNumbers: []int{line}}
-			if storedRows.GetRowOpts().Hidden {
-				r.labels = []string{hiddenLabel}
-			}
-			cells, storedErr := storedRows.Columns(excelize.Options{RawCellValue: true})
-			displayedCells, displayedErr := displayedRows.Columns()
-			for i, stored := range cells {
-				displayed := cellAt(displayedCells, i)
-				cells[i] = displayed
-				switch {
-				case t.columns == nil && i < maxColumns && layout.hiddenColumns[i] && displayed != "":
-					// The headings are not known yet. The suffix keeps a hidden column from being recognized.
-					cells[i] += hiddenSuffix
-				case i >= len(t.columns) || !t.columns[i].isMapped():
-				case t.columns[i].Field == "sku" && isDisplayedAsDate(displayed, stored):
-					r.Errors = append(r.Errors, t.problemError(t.columns[i], displayed, &cellProblem{text: problemConvertedToDate}))
-				default:
-					cells[i] = b.cellText(displayed, stored, fieldKinds[t.columns[i].Field])
-					if t.columns[i].Field == "sku" && mayBeAlteredNumber(cells[i], displayed, stored, cursor.marksAt(line, i)) {
-						r.NewSKUWarnings = append(r.NewSKUWarnings, numericSKUWarning)
-					}
-				}
-			}
-			cursor.applyMarks(r, cells)
-			cells = cursor.applyMergedRanges(r, cells)
-			b.err = errors.Join(b.err, storedErr, displayedErr)
-			if b.err != nil || !yield(r, cells) {
-				return
+	}
+}
+
+// chooseTexts returns the text of each column of a row. The stored values have the exact numbers, and the displayed values
+// have the formatting of SKUs.
+func (s *sheetReader) chooseTexts(r *Row, cells []sheetCell) []string {
+	t := s.table
+	width := 0
+	for _, cell := range cells {
+		width = max(width, cell.index+1)
+	}
+	texts := make([]string, width)
+	for _, cell := range cells {
+		i, displayed, stored := cell.index, cell.displayed, cell.stored
+		texts[i] = displayed
+		switch {
+		case t.columns == nil && i < maxColumns && s.hiddenColumns[i] && displayed != "":
+			// The headings are not known yet. The suffix keeps a hidden column from being recognized.
+			texts[i] += hiddenSuffix
+		case i >= len(t.columns) || !t.columns[i].isMapped():
+		case t.columns[i].Field == "sku" && isDisplayedAsDate(displayed, stored):
+			r.Errors = append(r.Errors, t.problemError(t.columns[i], displayed, &cellProblem{text: problemConvertedToDate}))
+		default:
+			texts[i] = s.book.cellText(displayed, stored, fieldKinds[t.columns[i].Field])
+			if t.columns[i].Field == "sku" && mayBeAlteredNumber(texts[i], displayed, stored, cell.marks) {
+				r.NewSKUWarnings = append(r.NewSKUWarnings, numericSKUWarning)
 			}
 		}
 	}
+	return texts
 }
 
 // layoutCursor applies the layout of a sheet to its rows, which must come in order.
 type layoutCursor struct {
 	table        *table
-	markedCells  []markedCell  // The cells in the remaining rows.
 	mergedRanges []mergedRange // The ranges that start in the remaining rows.
 	openRanges   []openRange   // The last range of each stored column, if it may reach the next row.
 }
@@ -80,8 +79,9 @@ type openRange struct {
 	value string
 }
 
-func newLayoutCursor(layout *sheetLayout, t *table) *layoutCursor {
-	return &layoutCursor{table: t, markedCells: layout.markedCells, mergedRanges: layout.mergedRanges}
+// hasRangeAt reports whether a merged range may cover the next line.
+func (l *layoutCursor) hasRangeAt(line int) bool {
+	return len(l.openRanges) > 0 || len(l.mergedRanges) > 0 && l.mergedRanges[0].firstLine <= line
 }
 
 // storedColumn returns the column with an index, or nil if it is not stored or the headings are not known yet.
@@ -92,36 +92,20 @@ func (l *layoutCursor) storedColumn(index int) *column {
 	return l.table.columns[index]
 }
 
-// marksAt returns the marks of a cell in the row that applyMarks receives next.
-func (l *layoutCursor) marksAt(line, index int) (marks cellMarks) {
-	for _, cell := range l.markedCells {
-		if int(cell.line) > line {
-			break
-		}
-		if int(cell.index) == index {
-			marks |= cell.marks
-		}
-	}
-	return marks
-}
-
-// applyMarks replaces the formulas of a row that have no value, and the numbers that would be ambiguous as text. It
-// labels the row if its SKU, its name or a quantity is struck through, and records whether its SKU covers another
-// column.
-func (l *layoutCursor) applyMarks(r *Row, cells []string) {
+// applyMarks replaces the texts of formulas that have no value, and of numbers that would be ambiguous as text. It
+// labels the row if its SKU, its name or a quantity is struck through.
+func (l *layoutCursor) applyMarks(r *Row, cells []sheetCell, texts []string) {
 	isStruck := false
-	for ; len(l.markedCells) > 0 && int(l.markedCells[0].line) <= r.LineNumbers[0]; l.markedCells = l.markedCells[1:] {
-		cell := l.markedCells[0]
-		if cell.marks&markUncalculated != 0 && int(cell.index) < len(cells) {
-			cells[cell.index] = uncalculatedFormulaMarker
+	for _, cell := range cells {
+		if cell.marks == 0 {
+			continue
 		}
-		c := l.storedColumn(int(cell.index))
-		isNumeric := c != nil && fieldKinds[c.Field].isNumeric()
-		if cell.marks&markThreeDecimals != 0 && isNumeric && int(cell.index) < len(cells) {
-			cells[cell.index] = formatWithUnambiguousPoint(cells[cell.index])
+		if cell.marks&markUncalculated != 0 {
+			texts[cell.index] = uncalculatedFormulaMarker
 		}
-		if cell.marks&markSpansColumns != 0 && c != nil {
-			l.markCoveringSKU(r, c)
+		c := l.storedColumn(cell.index)
+		if cell.marks&markThreeDecimals != 0 && c != nil && fieldKinds[c.Field].isNumeric() {
+			texts[cell.index] = formatWithUnambiguousPoint(texts[cell.index])
 		}
 		switch {
 		case c == nil:
@@ -144,12 +128,16 @@ func (l *layoutCursor) markCoveringSKU(r *Row, c *column) {
 }
 
 // applyMergedRanges returns the cells of a row with the value of each merged cell that spans it. A merged quantity
-// stays in its first row, because it must be counted only once.
+// stays in its first row, because it must be counted only once. It also records whether the SKU covers another column.
 func (l *layoutCursor) applyMergedRanges(r *Row, cells []string) []string {
 	line := r.LineNumbers[0]
 	for ; len(l.mergedRanges) > 0 && l.mergedRanges[0].firstLine <= line; l.mergedRanges = l.mergedRanges[1:] {
 		merged := &l.mergedRanges[0]
-		if line > l.table.lastHeadingLine && l.storedColumn(merged.index) != nil {
+		switch c := l.storedColumn(merged.index); {
+		case c == nil:
+		case merged.lastLine == merged.firstLine:
+			l.markCoveringSKU(r, c)
+		case line > l.table.lastHeadingLine:
 			l.openRanges = slices.DeleteFunc(l.openRanges, func(open openRange) bool { return open.index == merged.index })
 			l.openRanges = append(l.openRanges, openRange{merged, cellAt(cells, merged.index)})
 		}
@@ -177,6 +165,9 @@ func (l *layoutCursor) applyMergedRanges(r *Row, cells []string) []string {
 // cellText chooses between the displayed and the stored value of a cell. In general, text fields use the displayed
 // value, so that a SKU keeps its leading zeros. Numbers and times use the stored value.
 func (b *workbook) cellText(displayed, stored string, kind fieldKind) string {
+	if displayed == stored && kind != kindTime { // The cell may be text, in which a point need not be a decimal mark.
+		return stored
+	}
 	storedNumber, err := strconv.ParseFloat(stored, 64)
 	isText := kind == kindText || kind == kindLocationOrCondition
 	switch {
@@ -186,7 +177,7 @@ func (b *workbook) cellText(displayed, stored string, kind fieldKind) string {
 			return dateTime
 		}
 		return strings.TrimSuffix(dateTime, " 00:00:00")
-	case err != nil || displayed == stored: // The cell may be text, in which a point need not be a decimal mark.
+	case err != nil || displayed == stored:
 		return stored
 	case displayed == "TRUE" || displayed == "FALSE":
 		return displayed
@@ -207,11 +198,13 @@ func (b *workbook) cellText(displayed, stored string, kind fieldKind) string {
 // isDisplayedAsDate reports whether a cell appears to have a date format. It assumes so if the stored number is more
 // than a year of days, and the displayed text neither rounds that number nor contains its digits.
 func isDisplayedAsDate(displayed, stored string) bool {
+	if displayed == "" || displayed == stored {
+		return false
+	}
 	days, _ := strconv.ParseFloat(stored, 64)
 	integer, _, _ := strings.Cut(roundStoredNumber(stored), ".")
-	isFormatted := displayed != "" && displayed != stored
 	isRounded := digitsOf(displayed) == strconv.FormatFloat(math.Ceil(days), 'f', 0, 64)
-	return days > 366 && isFormatted && !isRounded && !scientificNumber.MatchString(displayed) &&
+	return days > 366 && !isRounded && !scientificNumber.MatchString(displayed) &&
 		!strings.Contains(digitsOf(displayed), integer)
 }
 

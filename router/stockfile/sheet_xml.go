@@ -1,13 +1,11 @@
 package stockfile
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
-	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,37 +13,58 @@ import (
 	"github.com/xuri/excelize/v2"
 )
 
-// This file reads the properties of a sheet that excelize offers only after it has loaded the whole sheet into memory,
-// or not at all. It streams the XML and ignores namespace prefixes, which some libraries write.
+// This file decodes a sheet in one pass. excelize would need one pass for the stored values and one for the displayed
+// values, and offers formulas, fonts and merged cells only after it has loaded the whole sheet into memory.
 
 const (
 	// maxMergedRanges limits the merged ranges of a sheet that span several rows.
 	maxMergedRanges = 1 << 20
-	// maxXMLDepth limits how deeply elements are nested. The deepest elements of a real sheet are at about level 10.
-	maxXMLDepth = 100
+	// rowDepth is the depth of a sheet's rows in its XML. The position of a button has a deeper element of the same name.
+	rowDepth = 3
 )
 
-// sheetLayout describes how a sheet presents its cells. It is smaller than the XML of the sheet.
-type sheetLayout struct {
+// escapedCharacter matches the form in which a workbook stores a character that XML cannot hold.
+var escapedCharacter = regexp.MustCompile(`_x[[:xdigit:]]{4}_`)
+
+// sheetReader reads the rows of one sheet for a table.
+type sheetReader struct {
+	book      *workbook
+	name      string
+	table     *table
+	content   []byte // The XML of the sheet, without most of its empty elements.
+	rowMemory rowMeter
+	err       error // The first damage that was found.
+
 	hiddenColumns [maxColumns]bool
 	mergedRanges  []mergedRange // They are sorted by their first line.
-	markedCells   []markedCell  // They are sorted by line.
 }
 
-// mergedRange is a merged cell that spans several rows. Its value is in the column with the given index.
+// mergedRange is a merged cell. Its value is in the column with the given index.
 type mergedRange struct {
 	firstLine, lastLine, index int
 	spansColumns               bool
 }
 
-// markedCell is a cell whose value does not say everything about it.
-type markedCell struct {
-	line  int32
-	index int16 // The position in the row, from 0.
-	marks cellMarks
+// sheetRow is a row with those of its cells that have a value or a formula.
+type sheetRow struct {
+	line     int
+	isHidden bool
+	cells    []sheetCell
 }
 
-// cellMarks is a set of properties of a cell.
+// sheetCell is a cell that has a value or a formula.
+type sheetCell struct {
+	index             int // The position in the row, from 0.
+	style             int
+	valueType         string // The attribute t, such as "s" for a shared string.
+	stored, displayed string
+	marks             cellMarks
+}
+
+func (c *sheetCell) isNumeric() bool { return c.valueType == "" || c.valueType == "n" }
+func (c *sheetCell) isText() bool    { return c.valueType == "s" || c.valueType == "inlineStr" }
+
+// cellMarks is a set of the properties of a cell that its value does not show.
 type cellMarks uint8
 
 const (
@@ -54,277 +73,204 @@ const (
 	markPartlyStruck                        // A part of the cell's text is struck through.
 	markThreeDecimals                       // The cell stores a number such as 1.234, which would be ambiguous as text.
 	markInexactAsText                       // The cell stores a number for which isInexactAsText is true.
-	markSpansColumns                        // The cell is merged with the cell to its right.
 )
 
-// xmlWalker iterates over the elements of one XML part of a workbook.
-type xmlWalker struct {
-	decoder *xml.Decoder
-	depth   int
-	err     error // The first error. It ends the iteration at all levels.
+// cellContent is the content of a cell or of a shared string.
+type cellContent struct {
+	value, text                                   string // The element v, and all elements t.
+	hasValue, hasText, hasFormula, isPartlyStruck bool
 }
 
-// partContent returns a part of the workbook, or nil if it is missing.
-func (b *workbook) partContent(name string) []byte {
-	content, _ := b.Pkg.Load(name)
-	data, _ := content.([]byte)
-	return data
+// openSheet prepares to read a sheet into a table.
+func (b *workbook) openSheet(name string, t *table) *sheetReader {
+	s := &sheetReader{book: b, name: name, table: t, rowMemory: rowMeter{file: &t.File}}
+	part := b.sheetParts[name]
+	if _, exists := b.Pkg.Load(part); !exists {
+		s.err = errors.New("its content is missing")
+		return s
+	}
+	s.content = dropEmptyElements(b.partContent(part))
+	b.Pkg.Store(part, s.content)
+	outline := outlineSheet(s.content)
+	t.forecast.filledRows = outline.filledRows
+	s.readMergedRanges(outline.mergeCells)
+	return s
 }
 
-// walkPart returns a walker for a part of the workbook. A missing part has no elements.
-func (b *workbook) walkPart(name string) *xmlWalker {
-	decoder := xml.NewDecoder(bytes.NewReader(b.partContent(name)))
-	decoder.CharsetReader = b.CharsetReader
-	return &xmlWalker{decoder: decoder}
+// readMergedRanges reads the element mergeCells at the start of content. allLines reports any damage in it.
+func (s *sheetReader) readMergedRanges(content []byte) {
+	w := s.book.walk(content)
+	w.nextToken(0) // It enters the element.
+	multirowCount := 0
+	for element := range w.descendants {
+		start, end, _ := strings.Cut(attribute(element, "ref"), ":")
+		firstColumn, firstLine, startErr := excelize.CellNameToCoordinates(start)
+		lastColumn, lastLine, endErr := excelize.CellNameToCoordinates(end)
+		spansColumns := lastColumn > firstColumn
+		if startErr != nil || endErr != nil || lastLine <= firstLine && !spansColumns {
+			continue
+		}
+		s.mergedRanges = append(s.mergedRanges, mergedRange{firstLine, max(firstLine, lastLine), firstColumn - 1, spansColumns})
+		if lastLine > firstLine {
+			multirowCount++
+		}
+		if multirowCount > maxMergedRanges {
+			s.err = errors.New("it has too many merged cells")
+			return
+		}
+	}
+	slices.SortFunc(s.mergedRanges, func(a, b mergedRange) int { return cmp.Compare(a.firstLine, b.firstLine) })
 }
 
-// nextToken returns the next token inside the element at the given depth, or nil at the end of that element.
-func (w *xmlWalker) nextToken(depth int) xml.Token {
-	if w.err != nil || w.depth < depth {
-		return nil
-	}
-	token, err := w.decoder.Token()
-	if err != nil && !errors.Is(err, io.EOF) {
-		w.err = err
-	}
-	switch token.(type) {
-	case xml.StartElement:
-		w.depth++
-	case xml.EndElement:
-		w.depth--
-	}
-	if w.depth > maxXMLDepth {
-		w.err = errors.New("its XML is nested too deeply")
-	}
-	return token
-}
-
-// descendants yields the remaining elements inside the current element, at any depth.
-func (w *xmlWalker) descendants(yield func(xml.StartElement) bool) {
-	depth := w.depth
-	for token := w.nextToken(depth); token != nil; token = w.nextToken(depth) {
-		if element, isStart := token.(xml.StartElement); isStart && !yield(element) {
+// allLines yields a row for every line up to the last row of the XML. The cells are valid until the next row. It sets s.err if
+// the XML is malformed or truncated, or if a row does not fit into memory.
+func (s *sheetReader) allLines(yield func(sheetRow) bool) {
+	w := s.book.walk(s.content)
+	w.err = s.err
+	defer func() { s.err = w.err }()
+	var row sheetRow
+	for element := range w.descendants {
+		if element.Name.Local == "col" {
+			s.addColumns(element)
+		}
+		if element.Name.Local != "row" || w.depth != rowDepth {
+			continue
+		}
+		line := max(integerAttribute(element, "r"), row.line+1) // A row may omit its position.
+		if line > excelize.TotalRows {
+			w.err = fmt.Errorf("it exceeds the %d rows that a sheet can have", excelize.TotalRows)
+			return
+		}
+		for omitted := row.line + 1; omitted < line; omitted++ {
+			if !yield(sheetRow{line: omitted}) {
+				return
+			}
+		}
+		row = sheetRow{line: line, isHidden: isHidden(element), cells: s.readCells(w, row.cells[:0])}
+		if w.err == nil {
+			w.err = s.book.setDisplayedValues(s.name, row.cells)
+		}
+		if w.err != nil || !yield(row) {
 			return
 		}
 	}
 }
 
-// text consumes the current element and returns its text without surrounding spaces.
-func (w *xmlWalker) text() string {
-	var text []byte
-	depth := w.depth
-	for token := w.nextToken(depth); token != nil; token = w.nextToken(depth) {
-		if data, isText := token.(xml.CharData); isText {
-			text = append(text, data...)
-		}
-	}
-	return string(bytes.TrimSpace(text))
-}
-
-// attribute returns the value of an attribute, or an empty string if the element does not have it.
-func attribute(element xml.StartElement, name string) string {
-	for _, a := range element.Attr {
-		if a.Name.Local == name {
-			return a.Value
-		}
-	}
-	return ""
-}
-
-// integerAttribute returns the value of an attribute, or 0 if it is missing or invalid.
-func integerAttribute(element xml.StartElement, name string) int {
-	value, _ := strconv.Atoi(attribute(element, name))
-	return value
-}
-
-// isStrikethrough reports whether an element turns strikethrough on.
-func isStrikethrough(element xml.StartElement) bool {
-	value := attribute(element, "val")
-	return element.Name.Local == "strike" && value != "0" && value != "false"
-}
-
-// relatedParts returns the names of the parts that a part refers to, both by ID and by the last word of their type. The
-// empty name stands for the package itself.
-func (b *workbook) relatedParts(name string) map[string]string {
-	directory, file := path.Split(name)
-	parts := make(map[string]string)
-	for element := range b.walkPart(directory + "_rels/" + file + ".rels").descendants {
-		target := strings.ReplaceAll(attribute(element, "Target"), `\`, "/")
-		if !strings.HasPrefix(target, "/") {
-			target = directory + target
-		}
-		target = strings.TrimPrefix(path.Clean(target), "/")
-		parts[attribute(element, "Id")] = target
-		parts[path.Base(attribute(element, "Type"))] = target
-	}
-	return parts
-}
-
-// findSheetParts returns the name of the XML part of each sheet.
-func (b *workbook) findSheetParts() map[string]string {
-	workbookPart := b.relatedParts("")["officeDocument"]
-	related := b.relatedParts(workbookPart)
-	parts := make(map[string]string)
-	for _, sheet := range b.WorkBook.Sheets.Sheet {
-		parts[sheet.Name] = related[sheet.ID]
-	}
-	return parts
-}
-
-// findStruckStyles returns the indexes of the cell styles whose font is struck through.
-func (b *workbook) findStruckStyles() map[int]bool {
-	struckFonts := make(map[int]bool)
-	struckStyles := make(map[int]bool)
-	w := b.walkPart("xl/styles.xml") // excelize has already reported any error in this part.
-	for list := range w.descendants {
-		if list.Name.Local != "fonts" && list.Name.Local != "cellXfs" {
-			continue
-		}
-		index := -1
-		for element := range w.descendants {
-			switch {
-			case element.Name.Local == "font":
-				index++
-			case isStrikethrough(element):
-				struckFonts[index] = true
-			case element.Name.Local == "xf":
-				index++
-				if struckFonts[integerAttribute(element, "fontId")] {
-					struckStyles[index] = true
-				}
-			}
-		}
-	}
-	return struckStyles
-}
-
-// readSharedStrings records the size of each shared string, and whether it contains struck-through text.
-func (b *workbook) readSharedStrings() {
-	b.partlyStruckStrings = make(map[int]bool)
-	w := b.walkPart("xl/sharedStrings.xml") // excelize reports any error in this part.
-	for item := range w.descendants {
-		if item.Name.Local != "si" {
-			continue
-		}
-		start := w.decoder.InputOffset()
-		for element := range w.descendants {
-			if isStrikethrough(element) {
-				b.partlyStruckStrings[len(b.sharedStringBytes)] = true
-			}
-		}
-		b.sharedStringBytes = append(b.sharedStringBytes, int(w.decoder.InputOffset()-start))
-	}
-}
-
-// readLayout reads the layout of a sheet. It returns an error if the XML is malformed or truncated, which excelize
-// would treat as the end of the sheet, or as soon as a row does not fit into memory.
-func (b *workbook) readLayout(sheet string, rowMemory *rowMeter) (*sheetLayout, error) {
-	layout := new(sheetLayout)
-	w := b.walkPart(b.sheetParts[sheet])
-	line := 0
-	rowCount := 0
+// readCells consumes a row, and appends its cells that have a value or a formula.
+func (s *sheetReader) readCells(w *xmlWalker, cells []sheetCell) []sheetCell {
+	s.rowMemory.current = 0
 	columnNumber := 0
 	for element := range w.descendants {
-		switch element.Name.Local {
-		case "col":
-			layout.addColumns(element)
-		case "row": // Rows and cells may omit their position.
-			line = cmp.Or(integerAttribute(element, "r"), line+1)
-			columnNumber = 0
-			rowMemory.current = 0
-			rowCount++
-			if rowCount > excelize.TotalRows {
-				return nil, fmt.Errorf("it exceeds the %d rows that a sheet can have", excelize.TotalRows)
-			}
-		case "c":
-			columnNumber++
-			if number, _, err := excelize.CellNameToCoordinates(attribute(element, "r")); err == nil {
-				columnNumber = number
-			}
-			if marks := b.readCellMarks(w, element, rowMemory); marks != 0 && columnNumber <= maxColumns {
-				layout.markedCells = append(layout.markedCells, markedCell{int32(line), int16(columnNumber - 1), marks})
-			}
-		case "mergeCell":
-			layout.addMergedRange(attribute(element, "ref"))
-			if len(layout.mergedRanges) > maxMergedRanges {
-				return nil, errors.New("it has too many merged cells")
-			}
+		if element.Name.Local != "c" {
+			continue
 		}
+		columnNumber++
+		if position := attribute(element, "r"); position != "" {
+			var err error
+			columnNumber, _, err = excelize.CellNameToCoordinates(position)
+			w.err = cmp.Or(w.err, err)
+		}
+		content := readCellContent(w)
+		cell := s.book.newCell(element, content)
+		if cell.stored == "" && !content.hasFormula {
+			continue
+		}
+		cell.index = min(columnNumber-1, maxColumns)
+		cells = append(cells, cell)
+		w.err = cmp.Or(w.err, s.rowMemory.add(s.book.memoryOfSheetCell(len(cell.stored))))
 	}
-	slices.SortFunc(layout.mergedRanges, func(a, b mergedRange) int { return cmp.Compare(a.firstLine, b.firstLine) })
-	slices.SortFunc(layout.markedCells, func(a, b markedCell) int { return cmp.Compare(a.line, b.line) })
-	return layout, w.err
+	return cells
 }
 
-// readCellMarks consumes a cell and returns its marks. It adds the cell to the memory of its row.
-func (b *workbook) readCellMarks(w *xmlWalker, cell xml.StartElement, rowMemory *rowMeter) (marks cellMarks) {
-	var hasFormula, hasValue bool
-	var value string
-	start := w.decoder.InputOffset()
+// readCellContent consumes a cell or a shared string.
+func readCellContent(w *xmlWalker) (content cellContent) {
+	var text strings.Builder
 	for element := range w.descendants {
-		w.err = cmp.Or(w.err, rowMemory.add(memoryPerXMLElement))
-		switch {
-		case element.Name.Local == "f":
-			hasFormula = true
-		case element.Name.Local == "v", element.Name.Local == "t":
-			hasValue = true
-			value = cmp.Or(w.text(), value)
-		case isStrikethrough(element):
-			marks |= markPartlyStruck
+		switch element.Name.Local {
+		case "f":
+			content.hasFormula = true
+		case "v":
+			content.value = w.text()
+			content.hasValue = true
+		case "t":
+			text.WriteString(w.text())
+			content.hasText = true
+		case "rPh": // The pronunciation of Japanese text is not a part of the text.
+			w.text()
+		case "strike":
+			content.isPartlyStruck = content.isPartlyStruck || isStrikethrough(element)
 		}
 	}
-	cellType := attribute(cell, "t")
-	textBytes := int(w.decoder.InputOffset() - start)
-	index, _ := strconv.Atoi(value) // excelize also reads an invalid index as 0.
-	if cellType == "s" && value != "" && index >= 0 && index < len(b.sharedStringBytes) {
-		textBytes = b.sharedStringBytes[index]
-		if b.partlyStruckStrings[index] {
-			marks |= markPartlyStruck
-		}
+	content.text = unescapeCharacters(text.String())
+	return content
+}
+
+// unescapeCharacters replaces each escapedCharacter in a text. It removes half of a surrogate pair.
+func unescapeCharacters(text string) string {
+	if !strings.Contains(text, "_x") {
+		return text
 	}
-	w.err = cmp.Or(w.err, rowMemory.add(b.memoryOfSheetCell(textBytes)))
-	if value != "" && b.struckStyles[integerAttribute(cell, "s")] {
-		marks |= markStruck
+	return escapedCharacter.ReplaceAllStringFunc(text, func(escaped string) string {
+		character, _ := strconv.Unquote(`"\u` + strings.Trim(escaped, "_x") + `"`)
+		return character
+	})
+}
+
+// newCell returns a cell without its position and its displayed value.
+func (b *workbook) newCell(element xml.StartElement, content cellContent) sheetCell {
+	cell := sheetCell{style: integerAttribute(element, "s"), valueType: attribute(element, "t"), stored: content.value}
+	value := strings.TrimSpace(cmp.Or(content.value, content.text))
+	switch {
+	case cell.valueType == "inlineStr" && content.hasText:
+		cell.stored = content.text
+	case cell.valueType == "s" && content.value != "":
+		shared := b.sharedString(value)
+		cell.stored = shared.text
+		content.isPartlyStruck = shared.isPartlyStruck
 	}
-	isNumeric := cellType == "" || cellType == "n"
-	if _, decimals, _ := strings.Cut(value, "."); len(decimals) == 3 && isNumeric {
-		marks |= markThreeDecimals
+	if content.isPartlyStruck {
+		cell.marks |= markPartlyStruck
 	}
-	if isNumeric && isInexactAsText(value) {
-		marks |= markInexactAsText
+	if value != "" && b.struckStyles[cell.style] {
+		cell.marks |= markStruck
 	}
-	isEmptyString := hasValue && cellType == "str"
+	if _, decimals, _ := strings.Cut(value, "."); len(decimals) == 3 && cell.isNumeric() {
+		cell.marks |= markThreeDecimals
+	}
+	if cell.isNumeric() && isInexactAsText(value) {
+		cell.marks |= markInexactAsText
+	}
+	isEmptyString := (content.hasValue || content.hasText) && cell.valueType == "str"
 	// Some libraries store 0 for every formula, and request a recalculation when the file is opened.
-	isPlaceholder := value == "0" && cellType != "s" && b.recalculatesOnLoad
-	if hasFormula && (isPlaceholder || (value == "" && !isEmptyString)) {
-		marks |= markUncalculated
+	isPlaceholder := value == "0" && cell.valueType != "s" && b.recalculatesOnLoad
+	if content.hasFormula && (isPlaceholder || (value == "" && !isEmptyString)) {
+		cell.marks |= markUncalculated
 	}
-	return marks
+	return cell
+}
+
+// sharedString returns the shared string with an index. It is empty if the index is invalid.
+func (b *workbook) sharedString(index string) cellContent {
+	i, err := strconv.Atoi(index)
+	if err != nil || i < 0 || i >= len(b.sharedStrings) {
+		return cellContent{}
+	}
+	return b.sharedStrings[i]
+}
+
+// isHidden reports whether a row or a range of columns is hidden.
+func isHidden(element xml.StartElement) bool {
+	hidden, _ := strconv.ParseBool(cmp.Or(attribute(element, "hidden"), "false"))
+	return hidden
 }
 
 // addColumns records whether a range of columns is hidden.
-func (l *sheetLayout) addColumns(columns xml.StartElement) {
-	if isHidden, _ := strconv.ParseBool(attribute(columns, "hidden")); !isHidden {
+func (s *sheetReader) addColumns(columns xml.StartElement) {
+	if !isHidden(columns) {
 		return
 	}
 	last := min(integerAttribute(columns, "max"), maxColumns)
 	for number := max(integerAttribute(columns, "min"), 1); number <= last; number++ {
-		l.hiddenColumns[number-1] = true
-	}
-}
-
-// addMergedRange records a range such as A2:A3 or A2:C2, if it is valid.
-func (l *sheetLayout) addMergedRange(reference string) {
-	start, end, _ := strings.Cut(reference, ":")
-	columnNumber, firstLine, startErr := excelize.CellNameToCoordinates(start)
-	lastColumnNumber, lastLine, endErr := excelize.CellNameToCoordinates(end)
-	if startErr != nil || endErr != nil {
-		return
-	}
-	spansColumns := lastColumnNumber > columnNumber
-	if lastLine > firstLine {
-		l.mergedRanges = append(l.mergedRanges, mergedRange{firstLine, lastLine, columnNumber - 1, spansColumns})
-	} else if spansColumns && columnNumber < maxColumns {
-		l.markedCells = append(l.markedCells, markedCell{int32(firstLine), int16(columnNumber - 1), markSpansColumns})
+		s.hiddenColumns[number-1] = true
 	}
 }

@@ -39,6 +39,17 @@ type Options struct {
 	// ClaimMemory is called with the total memory that the import needs, each time that it changes. An error ends the
 	// reading. ClaimMemory may be nil.
 	ClaimMemory func(totalBytes int64) error
+
+	// CheckCanceled is called at least once for every row, and an error ends the reading. It may be nil.
+	CheckCanceled func() error
+}
+
+// checkCanceled returns the error of CheckCanceled, if that is set.
+func (o *Options) checkCanceled() error {
+	if o.CheckCanceled == nil {
+		return nil
+	}
+	return o.CheckCanceled()
 }
 
 // File is a parsed stock file.
@@ -68,13 +79,13 @@ func errorf(format string, args ...any) error { return Error{Detail: fmt.Sprintf
 // ErrOneLine is returned for a text file that has only one line.
 var ErrOneLine = errorf("has only one line, but needs a heading row (such as sku,on_hand) followed by one row per SKU")
 
-// Read parses a stock file in any supported format. An error is an Error, or comes from r or Options.ClaimMemory. With
-// an error, the returned File has no rows, but its Reading contains everything that was detected so far.
+// Read parses a stock file in any supported format. An error is an Error, or comes from r or a function in the options.
+// With an error, the returned File has no rows, but its Reading contains everything that was detected so far.
 func Read(r io.Reader, o Options) (*File, error) {
 	t := &table{Options: o}
 	t.memory = &memoryMeter{claim: o.ClaimMemory}
 	err := t.read(r)
-	err = cmp.Or(t.memory.err, err) // Any other error may only follow from the rows that were not read.
+	err = cmp.Or(t.memory.err, t.checkCanceled(), err) // Any other error may only follow from the rows that were not read.
 	for _, c := range t.columns {
 		t.Reading.Columns = append(t.Reading.Columns, c.ImportColumn)
 	}

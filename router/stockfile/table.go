@@ -1,6 +1,7 @@
 package stockfile
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -49,9 +50,11 @@ type table struct {
 	watchedColumnCount int      // The number of watched columns that have values.
 	itemTypeColumn     *column  // The column that can mark an item as a service, or nil.
 	variantColumns     variantColumns
+	forecast           sizeForecast
 }
 
-// rowSource iterates over the rows of a text file, a sheet or a JSON file. It yields each row with all its cells.
+// rowSource iterates over the rows of a text file, a sheet or a JSON file. It yields each row with all its cells. It may
+// omit the empty rows below table.firstRowCount.
 type rowSource = iter.Seq2[*Row, []string]
 
 // readHeadingsAndStoreRows finds the headings in the sample, and stores the rows below them. Both sources start at the
@@ -86,6 +89,9 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 	essential := filter(t.mappedColumns(), func(c *column) bool { return !t.hasTrackingMarks(c) })
 	skuColumn := t.columnFor("sku")
 	for r, cells := range rows {
+		if err := t.checkCanceled(); err != nil {
+			return err
+		}
 		if !t.isJSON {
 			hasContent := func(c *column) bool { return strings.Trim(cellAt(cells, c.index), "-=+_ ") != "" }
 			differsFromHeading := func(c *column) bool {
@@ -144,7 +150,7 @@ func (t *table) storeRow(r *Row, cells []string, stored []*column) error {
 		bytes += memoryOfCell(cell)
 	}
 	t.Rows = append(t.Rows, r)
-	return t.UseMemory(bytes)
+	return cmp.Or(t.UseMemory(bytes), t.checkForecast(r, bytes))
 }
 
 // checkRowWidths rejects the rows of a text file that have more or fewer cells than there are headings. It tolerates

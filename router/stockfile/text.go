@@ -134,16 +134,45 @@ func (s *textScanner) previewRows(separator string, t *table) rowSource {
 // cells counts as one line.
 func (s *textScanner) rows(t *table) rowSource {
 	return func(yield func(*Row, []string) bool) {
+		firstRowCount := t.firstRowCount()
 		for line := 1; s.buffer != ""; line++ {
-			cells := s.nextRow(t)
+			var cells []string
+			if line <= firstRowCount || !s.skipEmptyRow() {
+				cells = s.nextRow(t)
+			}
 			if s.in != nil && len(s.buffer) < maxRowBytes {
 				s.fill(2 * maxRowBytes)
 			}
-			if !yield(&Row{LineNumbers: []int{line}}, cells) {
+			if cells != nil && !yield(&Row{LineNumbers: []int{line}}, cells) {
 				return
 			}
 		}
 	}
+}
+
+// skipEmptyRow removes the first row from the buffer and returns true, if all its cells are empty.
+func (s *textScanner) skipEmptyRow() bool {
+	for rest := s.buffer; rest != ""; {
+		switch {
+		case rest[0] == '\n':
+			s.buffer = rest[1:]
+			return true
+		case strings.HasPrefix(rest, s.separator):
+			rest = rest[len(s.separator):]
+		case rest[0] == ' ' || rest[0] == '\t':
+			rest = rest[1:]
+		case s.startsWithEmptyQuotedCell(rest):
+			rest = rest[2:]
+		default:
+			return false
+		}
+	}
+	return false
+}
+
+func (s *textScanner) startsWithEmptyQuotedCell(text string) bool {
+	hasTwoQuotes := len(text) > 2 && text[:1] == s.quote && text[1:2] == s.quote
+	return hasTwoQuotes && (text[2] == '\n' || strings.HasPrefix(text[2:], s.separator))
 }
 
 // nextRow removes the first row from the buffer and returns its cells. It uses the table's columns to correct two

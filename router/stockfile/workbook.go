@@ -3,7 +3,7 @@ package stockfile
 import (
 	"archive/zip"
 	"bytes"
-	"cmp"
+	"errors"
 	"io"
 	"regexp"
 	"slices"
@@ -26,14 +26,15 @@ var helpSheetName = regexp.MustCompile(`(?i)instruction|how ?to|guide|example|sa
 // workbook is an open .xlsx file.
 type workbook struct {
 	*excelize.File
-	uses1904Epoch      bool  // Dates are stored as days since 1904 instead of 1900.
-	recalculatesOnLoad bool  // The writer has requested that all formulas are calculated when the file is opened.
-	err                error // The errors from reading rows.
+	uses1904Epoch      bool // Dates are stored as days since 1904 instead of 1900.
+	recalculatesOnLoad bool // The writer has requested that all formulas are calculated when the file is opened.
+	checkCanceled      func() error
 
-	sheetParts                        map[string]string // The name of the XML part of each sheet.
-	struckStyles, partlyStruckStrings map[int]bool
-	sharedStringBytes                 []int // The size of the XML of each shared string.
-	displayGrowth                     displayGrowth
+	sheetParts    map[string]string // The name of the XML part of each sheet.
+	struckStyles  map[int]bool
+	plainStyles   map[int]bool // See findPlainStyles.
+	sharedStrings []cellContent
+	displayGrowth displayGrowth
 }
 
 // readWorkbook loads one sheet of a workbook into the table. data is the start of the input, which is all of it in a
@@ -63,7 +64,11 @@ func (t *table) readWorkbook(data []byte, rest io.Reader) error {
 		return errNotWorkbook
 	}
 	defer func() { _ = file.Close() }() // With these limits, excelize creates no temporary files.
-	return t.loadBestSheet(newWorkbook(file))
+	book := newWorkbook(file, t.checkCanceled)
+	if err := book.readSharedStrings(); err != nil {
+		return errorf("cannot be read: %v", err)
+	}
+	return t.loadBestSheet(book)
 }
 
 // loadBestSheet loads the sheet that the sheet parameter names, or else the visible sheet with the most SKUs. Sheets
@@ -85,7 +90,6 @@ func (t *table) loadBestSheet(book *workbook) error {
 		bestErr     error
 		isAmbiguous bool
 	)
-	headingLine, _ := strconv.Atoi(t.ExplicitParameters["heading"]) // It is 0 if the parameter is not set.
 	requested := t.ExplicitParameters["sheet"]
 	for _, name := range names {
 		isVisible, _ := book.GetSheetVisible(name) // It fails only for an unknown sheet.
@@ -99,21 +103,16 @@ func (t *table) loadBestSheet(book *workbook) error {
 			options = append(options, option)
 			continue
 		}
-		isOversized := !t.NoRowLimit && book.sampleIfOversized(name, headingLine)
-		layout, err := book.readLayout(name, &rowMeter{file: &t.File})
-		if err != nil {
-			return errorf("cannot be read, because the sheet %s is damaged: %v", quoteCell(name), err)
-		}
 		sheet := &table{Options: t.Options, File: File{memory: t.memory}}
-		rows := book.sheetRows(name, layout, sheet)
-		err = sheet.readHeadingsAndStoreRows(rows, rows)
+		reader := book.openSheet(name, sheet)
+		err := sheet.readHeadingsAndStoreRows(reader.rows, reader.rows)
+		if reader.err != nil {
+			return errorf("cannot be read, because the sheet %s is damaged: %v", quoteCell(name), reader.err)
+		}
 		skus := sheet.skusWithQuantity()
 		skuCount := len(skus)
-		if isOversized {
-			err = cmp.Or(err, errTooManyRows)
-			if skuCount > 0 {
-				skuCount = MaxRows // A sheet that only exceeds the sample must not be imported instead.
-			}
+		if errors.Is(err, errTooManyRows) && skuCount > 0 {
+			skuCount = MaxRows // A sheet that only exceeds the rows that were read must not be imported instead.
 		}
 		options = append(options, api.ImportOption{Value: name, Result: "SKUs with a quantity: " + strconv.Itoa(skuCount)})
 
@@ -137,8 +136,6 @@ func (t *table) loadBestSheet(book *workbook) error {
 		t.resolveAndRecordParameter("sheet", bestName, "this is the visible sheet with the most SKUs", options...)
 	}
 	switch {
-	case book.err != nil:
-		return errorf("cannot be read: %v", book.err)
 	case isAmbiguous:
 		return errorf("has more than one sheet with stock data: choose a sheet")
 	case bestName == "":
@@ -173,17 +170,18 @@ func (t *table) skusWithQuantity() map[string]bool {
 }
 
 // newWorkbook reads the properties that apply to all sheets of an open file.
-func newWorkbook(file *excelize.File) *workbook {
+func newWorkbook(file *excelize.File, checkCanceled func() error) *workbook {
 	properties, _ := file.GetWorkbookProps() // If properties are missing, the defaults apply.
 	calculation, _ := file.GetCalcProps()
 	book := &workbook{
 		File:               file,
+		checkCanceled:      checkCanceled,
 		uses1904Epoch:      properties.Date1904 != nil && *properties.Date1904,
 		recalculatesOnLoad: calculation.FullCalcOnLoad != nil && *calculation.FullCalcOnLoad,
 	}
 	book.sheetParts = book.findSheetParts()
 	book.struckStyles = book.findStruckStyles()
 	book.displayGrowth = book.findDisplayGrowth()
-	book.readSharedStrings()
+	book.plainStyles = book.findPlainStyles()
 	return book
 }

@@ -3,14 +3,12 @@ package stockfile
 import (
 	"archive/zip"
 	"bufio"
-	"bytes"
+	"cmp"
 	"errors"
-	"regexp"
-	"slices"
 	"strings"
 )
 
-// This file recognizes an oversized workbook before its XML is decoded, which can take most of a minute.
+// This file recognizes an oversized workbook before most of its XML is decoded, which can take many seconds.
 
 const (
 	// maxUnzippedBytes limits the uncompressed size of a workbook in a request. It is a few times the size of the
@@ -25,14 +23,9 @@ const (
 	// maxFilledRows is the number of filled rows above which a sheet is oversized. It exceeds MaxRows, because titles
 	// and repeated headings do not count toward that limit.
 	maxFilledRows = MaxRows + MaxRows/10
-	// sampleRows is the number of rows that show whether an oversized sheet contains stock data.
-	sampleRows = 1000
-	// maxBytesBeforeRows limits the search for the start of a sheet's rows.
-	maxBytesBeforeRows = 1 << 20
+	// forecastRows is the number of stored rows that show whether a sheet contains stock data, and how large its rows are.
+	forecastRows = 1000
 )
-
-// sheetDataTag matches the tag that precedes the rows of a sheet, and captures its namespace prefix.
-var sheetDataTag = regexp.MustCompile(`<(\w+:|)sheetData>`)
 
 // checkUnzippedSize returns an error if the parts of a workbook exceed the limit together. It can trust the declared
 // sizes, because archive/zip does not read beyond them.
@@ -80,36 +73,24 @@ func scanPart(part *zip.File) (elements int, err error) {
 	}
 }
 
-// sampleIfOversized reports whether a sheet clearly has more than MaxRows rows. If so, it removes all but the first
-// rows, because the caller only needs to know whether this is the sheet to import. headingLine may be 0.
-//
-// A row counts as filled if it has two values that are not formulas. Templates often have formats, formulas or row
-// numbers far below their data.
-func (b *workbook) sampleIfOversized(sheet string, headingLine int) bool {
-	data := b.partContent(b.sheetParts[sheet])
-	match := sheetDataTag.FindSubmatch(data[:min(len(data), maxBytesBeforeRows)])
-	if match == nil {
-		return false
-	}
-	prefix := string(match[1])
-	rowEnd := []byte("</" + prefix + "row>")
-	valueEnd := []byte("</" + prefix + "v>")
-	inlineTextEnd := []byte("</" + prefix + "is>")
-	formulaStart := []byte("<" + prefix + "f")
+// sizeForecast predicts the size of a sheet from its first stored rows.
+type sizeForecast struct {
+	filledRows       int // See sheetOutline. It is 0 for a file that is not a workbook.
+	smallestRowBytes int // The least memory that a stored row has needed.
+}
 
-	var filledRows, sampleBytes int
-	for row := range bytes.SplitAfterSeq(data, rowEnd) {
-		if filledRows < headingLine+sampleRows {
-			sampleBytes += len(row)
-		}
-		if bytes.Count(row, valueEnd)+bytes.Count(row, inlineTextEnd)-bytes.Count(row, formulaStart) > 1 {
-			filledRows++
-		}
-		if filledRows > headingLine+maxFilledRows {
-			afterRows := data[bytes.LastIndex(data, rowEnd)+len(rowEnd):]
-			b.Pkg.Store(b.sheetParts[sheet], slices.Concat(data[:sampleBytes], afterRows))
-			return true
-		}
+// checkForecast is called with each stored row and its memory. After forecastRows, it returns an error if the rest of the
+// sheet would exceed MaxRows or the memory. It assumes that each remaining row is as small as the smallest so far.
+func (t *table) checkForecast(r *Row, rowBytes int) error {
+	f := &t.forecast
+	f.smallestRowBytes = min(cmp.Or(f.smallestRowBytes, rowBytes), rowBytes)
+	if len(t.Rows) != forecastRows {
+		return nil
 	}
-	return false
+	if !t.NoRowLimit && f.filledRows > t.lastHeadingLine+maxFilledRows {
+		return errTooManyRows
+	}
+	// Like titles and repeated headings, some filled rows are not stored.
+	remainingRows := max(0, f.filledRows*MaxRows/maxFilledRows-r.LineNumbers[0])
+	return t.memory.claimWithTemporary(int64(remainingRows) * int64(f.smallestRowBytes))
 }

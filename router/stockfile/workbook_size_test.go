@@ -46,7 +46,7 @@ func TestOversizedSheetIsNotDecoded(t *testing.T) {
 		errTooManyRows.Error(): strings.Repeat("<row><c><v>7</v></c><c><v>1</v></c></row>", maxFilledRows+1),
 		"limit of 4 MiB":       strings.Repeat(" ", maxXMLTokenBytes),
 		"1048576 rows":         strings.Repeat("<row/>", excelize.TotalRows),
-		errFull.Error():        "<row>" + strings.Repeat("<c/>", 800_000) + "</row>",
+		errFull.Error():        "<row>" + strings.Repeat("<c><v>1</v></c>", 800_000) + "</row>",
 	} {
 		_, err := Read(strings.NewReader(workbookWithSheet(t, start+rows+end)), Options{ClaimMemory: claim})
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -57,15 +57,13 @@ func TestOversizedSheetIsNotDecoded(t *testing.T) {
 
 // TestOnlyFilledRowsMakeSheetOversized checks that a template may have many prepared rows.
 func TestOnlyFilledRowsMakeSheetOversized(t *testing.T) {
-	for cells, want := range map[string]bool{
-		"<c><v>1</v></c><c><is><t>A</t></is></c>": true,
-		"<c><v>1</v></c><c><f>A1</f><v>1</v></c>": false,
+	for cells, want := range map[string]int{
+		"<c><v>1</v></c><c><is><t>A</t></is></c>": 3,
+		"<c><v>1</v></c><c><f>A1</f><v>1</v></c>": 0,
 	} {
-		book := &workbook{File: new(excelize.File), sheetParts: map[string]string{"Stock": "part"}}
-		rows := strings.Repeat(withNamespacePrefix("<row>"+cells+"</row>"), maxFilledRows+1)
-		book.Pkg.Store("part", []byte("<x:sheetData>"+rows+"</x:sheetData>"))
-		if got := book.sampleIfOversized("Stock", 0); got != want {
-			t.Errorf("a sheet with rows of %s is oversized: %t, want %t", cells, got, want)
+		rows := strings.Repeat(withNamespacePrefix("<row>"+cells+"</row>"), 3)
+		if got := outlineSheet([]byte(rows)).filledRows; got != want {
+			t.Errorf("a sheet with rows of %s has %d filled rows, want %d", cells, got, want)
 		}
 	}
 }
