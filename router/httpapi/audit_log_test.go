@@ -199,14 +199,18 @@ func TestImportedRowsKeepTheirValues(t *testing.T) {
 		{SKU: "same", Outcome: api.ImportSame},
 		{SKU: "rejected", Outcome: api.ImportRefused},
 	} {
-		changed.addImportResult(&row, false)
+		changed.addImportResult(&row, false, 0)
 	}
-	changed.addImportResult(&api.ImportResult{SKU: "restocked meanwhile", Outcome: api.ImportChanged, Before: 5, After: 9}, true)
+	changed.addImportResult(&api.ImportResult{SKU: "restocked meanwhile", Outcome: api.ImportChanged, Before: 5, After: 9}, true, 0)
+	changed.addImportResult(&api.ImportResult{SKU: "in a count", Outcome: api.ImportChanged, Before: 5, After: 5}, false, 3)
 	var got []string
 	for _, change := range changed.changes {
 		got = append(got, fmt.Sprintf("%s: %s -> %s", change.SKU, change.Before, change.After))
 	}
-	want := []string{`new:  -> {"on_hand":0}`, `counted: {"on_hand":5} -> {"on_hand":0}`, `limited:  -> {"max_per_buyer":2}`, "restocked meanwhile:  -> "}
+	want := []string{
+		`new:  -> {"on_hand":0}`, `counted: {"on_hand":5} -> {"on_hand":0}`, `limited:  -> {"max_per_buyer":2}`, "restocked meanwhile:  -> ",
+		`in a count:  -> {"received":3}`,
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got the changes %q, want %q", got, want)
 	}

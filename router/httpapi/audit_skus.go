@@ -67,17 +67,17 @@ func (s *changedSKUs) record(change history.SKUChange) {
 
 // addImportResult records the SKU of an imported row, if the row has created or changed it, or may have.
 // hasStockMoved says that the row's stock levels include another caller's change.
-func (s *changedSKUs) addImportResult(row *api.ImportResult, hasStockMoved bool) {
+func (s *changedSKUs) addImportResult(row *api.ImportResult, hasStockMoved bool, delivered int64) {
 	switch {
 	case row.Outcome == api.ImportCreated || row.Outcome == api.ImportChanged || row.PartlyApplied:
-		s.addImportedValues(row, hasStockMoved)
+		s.addImportedValues(row, hasStockMoved, delivered)
 	case row.Problem != nil && row.Problem.Code == problems.UnknownOutcome:
 		s.addWithUnknownOutcome(row.SKU)
 	}
 }
 
 // addImportedValues records the values that an imported row has changed.
-func (s *changedSKUs) addImportedValues(row *api.ImportResult, hasStockMoved bool) {
+func (s *changedSKUs) addImportedValues(row *api.ImportResult, hasStockMoved bool, delivered int64) {
 	after := make(map[string]json.RawMessage)
 	if row.Rules != "" {
 		_ = json.Unmarshal([]byte(row.Rules), &after) // The import has built this object.
@@ -85,6 +85,8 @@ func (s *changedSKUs) addImportedValues(row *api.ImportResult, hasStockMoved boo
 	changesStock := row.Outcome != api.ImportCreated && row.Before != row.After && !hasStockMoved
 	if row.Outcome == api.ImportCreated || changesStock {
 		after["on_hand"] = strconv.AppendInt(nil, row.After, 10)
+	} else if delivered != 0 && row.Outcome == api.ImportChanged { // For example, a count already includes the delivery.
+		after["received"] = strconv.AppendInt(nil, delivered, 10)
 	}
 	var before any
 	if changesStock {
