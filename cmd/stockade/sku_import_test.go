@@ -90,6 +90,23 @@ func TestLargePolicyImportStaysUndoable(t *testing.T) {
 	}
 }
 
+func TestDryRunOfImportUploadsOnce(t *testing.T) {
+	path := testfile.Write(t, "stock.csv", "sku,low_at\nmug,2\n"+strings.Repeat("\n", 64<<10))
+	var uploads atomic.Int64
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			uploads.Add(1)
+		}
+		_, _ = io.Copy(io.Discard, r.Body)
+		fmt.Fprint(w, `{"dry_run":true,"changed":1}`)
+	}))
+	defer node.Close()
+	r := runCLI(t, "sku", "import", path, "--existing", "policy", "--dry-run", "--ops-url", node.URL)
+	if r.ExitCode != 0 || uploads.Load() != 1 {
+		t.Errorf("got exit code %d after %d uploads (%s), want one upload", r.ExitCode, uploads.Load(), r.Stderr)
+	}
+}
+
 // rejectUpload responds like a node for which a file is too large, so that the command sends the rows in batches.
 func rejectUpload(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)

@@ -32,9 +32,11 @@ func (im *importer) importFile(name string, file io.Reader) (*api.ImportSummary,
 	if err != nil {
 		return nil, err
 	}
-	if len(content) <= stockfile.MaxBytes && im.canUndoUpload(content) {
+	if len(content) <= stockfile.MaxBytes && (im.dryRun || im.canUndoUpload(content)) {
 		summary, err := im.uploadWithRetries(content)
-		if !rejectsFile(err) {
+		if im.dryRun && err == nil && im.needsUndoCheck(content) && summary.CannotUndo != "" {
+			im.undo = importUndo{} // The import would send batches, so the dry run must show those.
+		} else if !rejectsFile(err) {
 			return summary, cli.TranslateError(im.cmd, "", err)
 		}
 	}
@@ -55,10 +57,15 @@ func rejectsFile(err error) bool {
 // maxBytesWithoutUndoCheck is a size at which a file has too few rows for batches to make its undo data smaller.
 const maxBytesWithoutUndoCheck = 64 << 10
 
+// needsUndoCheck reports whether batches could make the undo data of a file smaller.
+func (im *importer) needsUndoCheck(content []byte) bool {
+	return im.UpdatesPolicies && len(content) > maxBytesWithoutUndoCheck
+}
+
 // canUndoUpload reports false if a dry run shows that a file changes too many policies for the undo data of one
 // request. Each batch has its own limit for that data.
 func (im *importer) canUndoUpload(content []byte) bool {
-	if !im.UpdatesPolicies || len(content) <= maxBytesWithoutUndoCheck {
+	if !im.needsUndoCheck(content) {
 		return true
 	}
 	preview := *im
