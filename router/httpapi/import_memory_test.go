@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -30,6 +31,18 @@ func TestMemoryOfRejectedRows(t *testing.T) {
 	twoErrors.wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	if !strings.Contains(string(twoErrors.body), "the 8 MiB of memory") {
 		t.Errorf("the response is %s, want it to name the limit", twoErrors.body)
+	}
+}
+
+// TestImportStopsWhenItsCallerLeaves uses a file whose defect only a complete reading finds.
+func TestImportStopsWhenItsCallerLeaves(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	w := httptest.NewRecorder()
+	request := newRequest("POST", "/v1/skus/import?dry_run=1", "sku,on_hand\nhat,1\nsku,color\n")
+	newHarness(t).admin.ServeHTTP(w, request.WithContext(ctx))
+	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), problems.DeadlineExceeded) {
+		t.Errorf("the response is %d %s, want %s", w.Code, w.Body, problems.DeadlineExceeded)
 	}
 }
 
