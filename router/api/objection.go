@@ -37,6 +37,8 @@ const (
 	ObjectionSimilarSKU = "similar-sku"
 	// ObjectionChangedSinceExport means that a row of an export would change a policy that was updated after the export.
 	ObjectionChangedSinceExport = "changed-since-export"
+	// ObjectionAllSKUs means that an API token loses its SKU prefix.
+	ObjectionAllSKUs = "all-skus"
 )
 
 // AllowNone is the value of the parameter "allow" that overrides no objection.
@@ -56,5 +58,6 @@ func ObjectionCodes() []string {
 		ObjectionCountCreatesSKU,
 		ObjectionSimilarSKU,
 		ObjectionChangedSinceExport,
+		ObjectionAllSKUs,
 	}
 }

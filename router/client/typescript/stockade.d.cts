@@ -967,6 +967,7 @@ export type ProblemCode =
   | 'count-creates-sku'
   | 'similar-sku'
   | 'changed-since-export'
+  | 'all-skus'
   | 'invalid-request'
   | 'path-not-found'
   | 'shipping-unknown'

@@ -43,6 +43,9 @@ var objectionDefinitions = []definition{
 	defineObjection(api.ObjectionChangedSinceExport, "SKU has changed since the export",
 		"A row of an export differs from the policy of its SKU, and that SKU was updated after the export. The row could revert the update.",
 		"Delete the row if you have not edited it. Otherwise, export the SKU again, and repeat your edit."),
+	defineObjection(api.ObjectionAllSKUs, "Token would cover all SKUs",
+		"The change removes the SKU prefix of an API token. An update replaces all settings, so a request that omits the prefix removes it.",
+		"Send the token's prefix with the other settings."),
 }
 
 // overrideAdvice ends the advice of every objection.

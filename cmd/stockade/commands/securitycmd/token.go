@@ -22,9 +22,6 @@ import (
 
 const tokensPath = "/v1/cluster/tokens"
 
-// objectionAllSKUs is the objection to removing a token's SKU prefix.
-const objectionAllSKUs = "all-skus"
-
 // NewTokenCommand returns the "stockade token" command with its subcommands.
 func NewTokenCommand() *cobra.Command {
 	group := &cobra.Command{
@@ -90,6 +87,7 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 		}
 	}
 	request := admin.Request{Method: http.MethodPut, Path: tokensPath + "/" + url.PathEscape(name), Header: header, Body: &want}
+	request.Query = map[string]string{"allow": cli.Allowed(cmd)}
 	if newSecret {
 		secret, hash := access.GenerateToken(name)
 		want.SHA256 = hex.EncodeToString(hash)
@@ -184,8 +182,8 @@ file before the command can read a token from it.`,
 	cli.MarkFlagsDestructive(cmd, "new-secret")
 	cli.MarkDestructive(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if cmd.Flags().Changed("sku-prefix") && want.SKUPrefix == "" && !cli.IsAllowed(cmd, objectionAllSKUs) {
-			return cli.UsageErrorf(cmd, "--sku-prefix is empty, which would give the token access to all SKUs: pass a prefix, or add --allow %s", objectionAllSKUs)
+		if cmd.Flags().Changed("sku-prefix") && want.SKUPrefix == "" && !cli.IsAllowed(cmd, api.ObjectionAllSKUs) {
+			return cli.UsageErrorf(cmd, "--sku-prefix is empty, which would give the token access to all SKUs: pass a prefix, or add --allow %s", api.ObjectionAllSKUs)
 		}
 		current, err := findToken(cmd, args[0])
 		if err != nil {
@@ -203,7 +201,7 @@ file before the command can read a token from it.`,
 		}
 		return putToken(cmd, args[0], want, *newSecret, nil)
 	}
-	cli.AddAllowFlag(cmd, objectionAllSKUs)
+	cli.AddAllowFlag(cmd, api.ObjectionAllSKUs)
 	cli.AcceptEmpty(withTokenFlags(cmd, &want), "sku-prefix")
 	return cmd
 }
