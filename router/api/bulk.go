@@ -121,6 +121,9 @@ type BulkResult struct {
 	Rejected []BulkRejection `json:"rejected,omitempty"`
 	// Deleted is the number of SKUs in Changed that the undo of an import deleted, because the import had created them.
 	Deleted int `json:"deleted,omitzero"`
+	// PartlyReverted is the number of SKUs in Refused that an undo would still change, for example by pausing them. It is
+	// set only in the dry run of an undo.
+	PartlyReverted int `json:"partly_reverted,omitzero"`
 	// Shortfall is the number of reserved or sold units that are missing because a negative Delta or an undo has removed
 	// them. A dry run predicts the number.
 	Shortfall int64 `json:"shortfall,omitzero"`

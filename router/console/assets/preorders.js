@@ -34,13 +34,13 @@ export function preorders(sku = '') {
   const rows = el('tbody');
   const last = el('th', {scope: 'col'});
   const found = el('p.note', {role: 'status'});
-  const table = el('table', {hidden: true}, el('thead', {}, el('tr', {}, ...['Confirmed', 'Reservation', 'Unshipped'].map((t) => el('th', {scope: 'col'}, t)), last)), rows);
+  const table = el('table', {hidden: true}, el('thead', {}, el('tr', {}, ...['Confirmed', 'Order', 'Unshipped'].map((t) => el('th', {scope: 'col'}, t)), last)), rows);
   const more = el('button', {hidden: true, onclick: () => attempt(more, more.next)}, 'Show more');
   const show = async (name, cursor = '') => {
     const kind = kinds[name];
     const page = await read('v1/reservations', {preorders: name, limit: 50, sku, cursor});
     if (!cursor) rows.replaceChildren();
-    rows.append(...page.data.map((r) => el('tr', {}, el('td', {}, stamp(r.ended_at)), el('td', {}, r.id), el('td', {}, ...unshippedLines(r)), el('td', {}, ...kind.cell(r)))));
+    rows.append(...page.data.map((r) => el('tr', {}, el('td', {}, stamp(r.ended_at)), el('td', {}, el('a', {href: `#/find/${r.id}`}, r.reference ?? r.id)), el('td', {}, ...unshippedLines(r)), el('td', {}, ...kind.cell(r)))));
     more.next = () => show(name, page.next_cursor);
     more.hidden = !page.next_cursor;
     table.hidden = !rows.children.length;
