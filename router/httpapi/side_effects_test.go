@@ -41,7 +41,7 @@ func TestPreviewOfDeliveryListsSideEffects(t *testing.T) {
 		h.wantSideEffects("the restock of "+sku, dryRun.SideEffects, c.want)
 		h.wantSideEffects("the import of "+sku, h.importFile("delivery=DN-1&dry_run=1", "sku,qty\n"+sku+",4\n").SideEffects, c.want)
 	}
-	file := "sku,qty,backorder_limit\npartial,4,6\n"
+	file := "sku,qty,backorder_limit\npartial,4,10\n"
 	h.wantSideEffects("an import that sets the limit", h.importFile("delivery=DN-1&existing=policy&dry_run=1", file).SideEffects, nil)
 
 	h.importFile("delivery=DN-1", "sku,qty\npartial,4\n")

@@ -19,6 +19,8 @@ import (
 func (im *Import) change(row *stockfile.Row, s *step, similarSKUs map[string]string) *plan.Change {
 	source := &plan.Row{IsCount: im.RecordsInventoryCounts, ExportedAt: row.ExportedAt, Zone: im.timeZone}
 	source.IsExportTimeUnknown = row.ExportedAt == stockfile.UnknownExportTime
+	_, hasBackorderLimit := row.Policy["backorder_limit"]
+	source.SetsBackorderLimit = hasBackorderLimit && im.UpdatesPolicies
 	c := &plan.Change{SKU: row.SKU, Row: source, Allowed: im.Allowed}
 	if s.put != nil {
 		c.Policy = &s.put.PatchSKURequest

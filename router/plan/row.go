@@ -19,6 +19,8 @@ type Row struct {
 	Zone       *time.Location // The time zone of the file.
 	// IsExportTimeUnknown reports that the row's time is unreadable. ExportedAt then precedes every update.
 	IsExportTimeUnknown bool
+	// SetsBackorderLimit reports that the import applies the row's backorder limit, even if the SKU already has that limit.
+	SetsBackorderLimit bool
 }
 
 // IsOutdated reports whether a SKU was updated after its row was exported. A difference between the two may then be that

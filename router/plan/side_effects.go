@@ -7,8 +7,8 @@ import "stockade/router/api"
 // noteDelivery notes the effects of a delivery that adds units. A SKU whose stock is unknown may be sold out.
 func (p *Plan) noteDelivery(units int64) {
 	before, after := p.Before, p.After
-	if limit := before.Settings.BackorderLimit; limit == after.Settings.BackorderLimit { // A new limit is the user's choice.
-		p.ReopenedPreorders = min(units, limit)
+	if row := p.Change.Row; row == nil || !row.SetsBackorderLimit { // Such a row would restore a lowered limit.
+		p.ReopenedPreorders = min(units, before.Settings.BackorderLimit)
 	}
 	p.FollowsSoldOutDraw = after.hasDraw() && after.isOpen(p.now) && before.ReservableUnits() == 0
 }
