@@ -99,7 +99,7 @@ func (b *browser) checkTwoObjections() {
 	b.expectSKU("paddle-m", `sku.limit_group === 'Paddle' && sku.sale_starts_at.startsWith('2020')`)
 }
 
-// checkChangedSoldUnits allows the deletion of one SKU's sold units. "Pause first" then exposes those of another SKU.
+// checkChangedSoldUnits allows the deletion of one SKU's sold units. "Pause first" then adds those of another SKU.
 func (b *browser) checkChangedSoldUnits() {
 	for _, sku := range []string{"flask-1", "flask-2"} {
 		b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, `{"on_hand":10}`, nil)
@@ -109,13 +109,12 @@ func (b *browser) checkChangedSoldUnits() {
 	b.selectSearch("flask", 2)
 	b.chooseFromMenu(".chosen", "Delete")
 	b.waitForObjection("sold-units", "3 sold units")
+	b.allow("sold-units")
 	b.click("dialog [name=pause]")
 	b.clickButton("Delete 2 SKUs")
 	b.waitForText("Nothing was deleted.")
+	b.waitForObjection("sold-units", "6 sold units")
 	b.expectSKU("flask-2", `sku.paused === false`)
-	b.allow("sold-units")
-	b.clickButton("Delete 2 SKUs")
-	b.waitForObjection("sold-units", "flask-2")
 	b.allow("sold-units")
 	b.clickButton("Delete 2 SKUs")
 	b.waitForMessage("2 SKUs deleted.")

@@ -116,7 +116,7 @@ func (b *browser) checkDeleteOfSoldUnits() {
 	b.chooseFromMenu(".chosen", "Delete")
 	b.click("dialog [name=pause]")
 	b.clickButton("Delete beaker")
-	b.waitForText("The SKUs are paused, and nothing was deleted.")
+	b.waitForText("Nothing was deleted.")
 	b.waitForObjection("sold-units", "4 sold units")
 	b.checkViewModes("delete-sold-units")
 	b.expectStock("beaker", "10 4 6")
