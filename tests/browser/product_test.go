@@ -135,6 +135,7 @@ func (b *browser) checkProductButtons() {
 	b.click(`dialog [value="TR1-9"]`)
 	b.screenshotViewport("light-product-restock")
 	b.clickButton("Update stock")
+	b.clickButton("Sell now")
 	b.waitForTexts(".hero .number", "264")
 
 	b.clickButton("Pause " + trailName)

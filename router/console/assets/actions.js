@@ -8,6 +8,8 @@ import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, 
 import {askToDelete} from './delete-dialog.js';
 import {importDelivery, listSelection} from './delivery.js';
 import {PAUSE_DURING_DRAW, drawChange, drawField, isDrawing} from './draw.js';
+import {askForNextDrop, confirmSideEffects, describePaused} from './drop-dialog.js';
+import {MAX_COMPARED_SKUS, findLastPause} from './last-pause.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {buyerRuleOfLimit} from './live.js';
 import {menu} from './menu.js';
@@ -16,6 +18,7 @@ import {canOfferNewDraw, offerNewDraw} from './new-draw.js';
 import {withAllow} from './objections.js';
 import {askOnObjection, checkChange, confirmCheck, isChecked, openingNotice, warningsOf} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
+import {confirmUnchecked, preorderLimits} from './restock-review.js';
 import {removeEndOption} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
 import {askWhatShipped} from './shipment-dialog.js';
@@ -114,13 +117,13 @@ function knownSKUs(target) {
 }
 
 // change applies a bulk change, after a question if the server objects or warns.
-async function change(/** @type {{select: object}} */ target, /** @type {object} */ act, /** @type {string | Function} */ done, /** @type {string} */ key) {
+async function change(/** @type {{select: object}} */ target, /** @type {object} */ act, /** @type {string | Function} */ done) {
   const check = isChecked(act) ? await checkChange({...target.select, ...act}) : {};
   if (act.paused === false && canOfferNewDraw(check)) {
     const {allow, suffix} = await offerNewDraw(check);
-    return sendChange(target, act, done + suffix, {key, allow});
+    return sendChange(target, act, done + suffix, {allow});
   }
-  return sendChange(target, act, done, {key, allow: await confirmCheck(check)});
+  return sendChange(target, act, done, {allow: await confirmCheck(check)});
 }
 
 // reportChange returns the functions that report the result of a change.
@@ -153,7 +156,7 @@ const RESTOCK_TIME = {label: 'Happened at', hint: 'When the units arrived or wer
 // SKUs, the user must allow that explicitly.
 function restock(whole) {
   // Units usually arrive for some sizes, and adding them to the others would oversell those.
-  const target = withSKUChoice(whole, 'SKUs to restock', {only: isTracked, isChecked: false});
+  const target = withSKUChoice(whole, 'SKUs to restock', {only: isTracked, isChecked: () => false});
   const key = newKey();
   let bulkTarget = target; // After an import, only the remaining SKUs get a bulk change.
   let listed; // The SKUs of a delivery, and the selection that they come from.
@@ -169,6 +172,23 @@ function restock(whole) {
     allowShortfall.hidden = !(Number(event.target.value) < 0);
     showWaitlist(waitlist.textContent);
   };
+  const quantityField = field(target.one ? 'Units to add' : 'Units to add to each SKU', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true, oninput},
+    'Enter a negative number to remove stock, for example -3 for three damaged units.');
+  const limits = preorderLimits();
+  const confirmEffects = (effects) => confirmSideEffects(effects, limits, target.select.skus).finally(() => {
+    quantityField.control.readOnly = limits.isChanged();
+  });
+  let confirmedRestock; // The bulk change whose questions the user has answered, with the allowed objections.
+  async function confirmRestock(body) {
+    const request = JSON.stringify(body);
+    if (confirmedRestock?.request === request) return confirmedRestock.allow;
+    const dryRun = await json('POST', 'v1/bulk?dry_run=true', {body, headers: {'Idempotency-Key': newKey()}});
+    const allow = await confirmCheck({objections: dryRun.objections});
+    if (dryRun.unchecked) await confirmUnchecked();
+    await confirmEffects(dryRun.side_effects);
+    confirmedRestock = {request, allow};
+    return allow;
+  }
   const time = movementTimeQuestion(RESTOCK_TIME);
   let sentSelection; // Nor are the counts of a retry checked again, because the first attempt may have changed the results of a filter.
   const checkCounts = () => time.checkCounts({...target.select, delta: 1});
@@ -183,7 +203,7 @@ function restock(whole) {
   ask({
     title: `Restock ${target.name}`, send: 'Update stock', fields: [
       target.choice,
-      field(target.one ? 'Units to add' : 'Units to add to each SKU', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true, oninput}, 'Enter a negative number to remove stock, for example -3 for three damaged units.'),
+      quantityField,
       allowShortfall,
       waitlist,
       time.element,
@@ -208,19 +228,20 @@ function restock(whole) {
       const counts = await describeCountsSince(time.answer(), target.select);
       let action = n < 0 ? `Removed ${units(-n)} from` : `Added ${units(n)} to`;
       if (counts) action = `Recorded a ${n < 0 ? 'loss' : 'restock'} of ${units(Math.abs(n))} for`;
-      const describe = (skus, changed) => `${action} ${changed > 1 ? 'each of ' : ''}${skus}. ${counts}`.trim();
+      const describe = (skus, changed) => [`${action} ${changed > 1 ? 'each of ' : ''}${skus}.`, counts, limits.describe()].filter(Boolean).join(' ');
       // Once a bulk change has been sent, only its key makes a retry safe.
       const isDelivery = n > 0 && reference.trim() && sentSelection === undefined;
       if (isDelivery) {
         // A retry keeps the list, because the first attempt may have changed the results of a filter.
         if (listed?.selection !== selection) listed = {selection, skus: await listSelection(target.select)};
-        const {result, remaining} = await importDelivery({skus: listed.skus, quantity: n, reference: reference.trim(), ...movement});
+        const {result, remaining} = await importDelivery({skus: listed.skus, quantity: n, reference: reference.trim(), ...movement}, confirmEffects);
         const earlierMessage = result && reportChange(target, act, describe).onDone(result);
         if (remaining.length === 0) return;
         bulkTarget = {...target, select: {skus: remaining}, earlierMessage};
       }
+      const allow = n > 0 ? await confirmRestock({...bulkTarget.select, ...act}) : '';
       sentSelection = selection;
-      const {ended} = await change(bulkTarget, act, describe, key);
+      const {ended} = await sendChange(bulkTarget, act, describe, {key, allow});
       if (!await ended) throw new Error(LOST_RESTOCK);
     },
   });
@@ -312,9 +333,19 @@ const timed = (key, verb, without) => (whole) => {
   return askForTime({key, verb, without}, target, target.one ?? target.shared);
 };
 
+// describeStillPaused returns the remark that a start does not resume a SKU, or '' if no SKU is paused.
+function describeStillPaused(target) {
+  const skus = knownSKUs(target);
+  return skus ? describePaused(skus) : 'Any paused SKU stays paused.';
+}
+
+const NEXT_DROP_HINT = 'A new start keeps the buyers’ used limits and the waitlist. To start afresh, use “Next drop” instead.';
+
 // askForTime opens the dialog of timed. current has the settings that the dialog shows.
 const askForTime = ({key, verb, without}, target, current) => ask({
-  title: `Set sale ${verb} for ${target.name}`, send: 'Save', fields: [
+  title: `Set sale ${verb} for ${target.name}`, send: 'Save',
+  text: key === 'sale_starts_at' && knownSKUs(target)?.some((sku) => sku.max_per_buyer) ? NEXT_DROP_HINT : '',
+  fields: [
     field(`Date and time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`, {name: 'at', type: 'datetime-local', value: inputTime(current?.[key])}),
     key === 'sale_starts_at' ? drawField({seconds: current?.draw_seconds, forSeveralSKUs: !target.one && !current?.draw_seconds}) : endNowOption(),
     key === 'sale_starts_at' ? removeEndOption(target.one ? [target.one] : target.summaries) : null,
@@ -333,8 +364,9 @@ const askForTime = ({key, verb, without}, target, current) => ask({
     const draw = drawChange(values, current);
     const rules = {[key]: none ? null : new Date(at).toISOString(), ...draw.rules};
     const result = none ? `updated: ${without.toLowerCase()}` : `scheduled to ${verb} ${when(at)}${draw.suffix}`;
-    if (values.remove_end) return change(target, {rules: {...rules, sale_ends_at: null}}, `${result}. The end time was removed`);
-    return change(target, {rules}, result);
+    if (values.remove_end) rules.sale_ends_at = null;
+    const remarks = [values.remove_end && 'The end time was removed.', key === 'sale_starts_at' && describeStillPaused(target)];
+    return change(target, {rules}, (skus) => [`${skus} ${result}.`, ...remarks].filter(Boolean).join(' '));
   },
 });
 
@@ -349,19 +381,39 @@ export async function setPaused(target, paused) {
   return (await change(target, {paused}, done)).ended;
 }
 
-// pauseGroup pauses or resumes the SKUs of a limit group.
-function pauseGroup(whole, paused) {
-  const verb = paused ? 'Pause' : 'Resume';
-  const target = withSKUChoice(whole, `SKUs to ${verb.toLowerCase()}`, {only: (sku) => sku.paused !== paused});
-  const drawNotice = paused && knownSKUs(target).some(isDrawing) ? openingNotice(PAUSE_DURING_DRAW) : null;
+// pauseGroup pauses the SKUs of a limit group.
+function pauseGroup(whole) {
+  const target = withSKUChoice(whole, 'SKUs to pause', {only: (sku) => !sku.paused});
+  const drawNotice = knownSKUs(target).some(isDrawing) ? openingNotice(PAUSE_DURING_DRAW) : null;
   ask({
-    title: `${verb} ${target.name}?`, send: verb, fields: [drawNotice, target.choice], done: () => setPaused(target, paused),
-    text: paused ? 'Nobody can reserve a paused SKU. Buyers can still pay for the units that they have reserved.' : '',
+    title: `Pause ${target.name}?`, send: 'Pause', fields: [drawNotice, target.choice], done: () => setPaused(target, true),
+    text: 'Nobody can reserve a paused SKU. Buyers can still pay for the units that they have reserved.',
   });
 }
 
-const DIALOGS = {Restock: restock, Limit: limit, Opens: timed('sale_starts_at', 'start', 'No start time (on sale immediately, without a draw)'), Ends: timed('sale_ends_at', 'end', 'No end time'), Shipped: shipped, Delete: remove};
-const BUTTON_LABELS = {Restock: 'Restock', Limit: 'Set limit', Opens: 'Set start', Ends: 'Set end', Shipped: 'Mark as shipped', Delete: 'Delete'};
+// resumeSKUs reverts the last pause of a target. A selection gets the dialog of a limit group if its SKUs were paused separately.
+async function resumeSKUs(whole) {
+  const members = whole.members ?? whole.summaries ?? [];
+  const paused = members.filter((sku) => sku.paused).map(({sku}) => sku);
+  const chosen = paused.length > MAX_COMPARED_SKUS ? paused : await findLastPause(paused);
+  const isOnePause = chosen.length === paused.length;
+  if (isOnePause && !whole.members) return setPaused(whole, false);
+  const target = withSKUChoice({...whole, members}, 'SKUs to resume', {only: (sku) => sku.paused, isChecked: (sku) => chosen.includes(sku)});
+  ask({
+    title: `Resume ${target.name}?`, send: 'Resume', fields: [target.choice], done: () => setPaused(target, false),
+    text: isOnePause ? '' : 'The unselected SKUs may have been paused for another reason. They stay paused unless you select them.',
+  });
+}
+
+const pauseSKUs = (target) => (target.members ? pauseGroup(target) : setPaused(target, true));
+
+async function nextDrop(target) {
+  await askForNextDrop(await listSelection(target.select));
+  target.onDone?.();
+}
+
+const DIALOGS = {Restock: restock, Limit: limit, Opens: timed('sale_starts_at', 'start', 'No start time (on sale immediately, without a draw)'), Ends: timed('sale_ends_at', 'end', 'No end time'), Drop: nextDrop, Shipped: shipped, Delete: remove};
+const BUTTON_LABELS = {Restock: 'Restock', Limit: 'Set limit', Opens: 'Set start', Ends: 'Set end', Drop: 'Next drop', Shipped: 'Mark as shipped', Delete: 'Delete'};
 const BUTTON_CLASSES = {Shipped: 'as-stock', Delete: 'as-staff.danger'};
 
 // A SKU has its components, and a row of a list has a mark instead.
@@ -376,11 +428,14 @@ export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit'], 
   const guarded = (act) => () => (performance.now() < waits ? say(`Nothing was changed because the page just switched to ${target.name}. Check the SKU and try again.`, true) : act());
   const pausing = (wanted) => {
     const b = el('button.as-staff', {onclick: (event) => event.detail > 1 || act()}); // The second click of a double click would undo the first.
-    const act = guarded(() => (target.members ? pauseGroup(target, wanted()) : attempt(b, () => setPaused(target, wanted()))));
+    const act = guarded(() => attempt(b, () => (wanted() ? pauseSKUs(target) : resumeSKUs(target))));
     return b;
   };
   const [toggle, resume] = [pausing(() => !paused), pausing(() => false)];
-  const opener = (name) => el(`button.${BUTTON_CLASSES[name] ?? 'as-staff'}`, {onclick: guarded(() => DIALOGS[name](target))}, BUTTON_LABELS[name]);
+  const opener = (name) => {
+    const b = el(`button.${BUTTON_CLASSES[name] ?? 'as-staff'}`, {onclick: guarded(() => attempt(b, () => DIALOGS[name](target)))}, BUTTON_LABELS[name]);
+    return b;
+  };
   const openers = new Map([...dialogs, ...inMenu].filter((item) => typeof item === 'string').map((name) => [name, opener(name)]));
   const more = inMenu.length ? menu('More actions', ...inMenu.map((item) => openers.get(item) ?? item)) : null;
   const components = el('a', {}, 'Show components');
@@ -393,7 +448,7 @@ export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit'], 
     resume.hidden = Boolean(known) && (paused || !known.some((sku) => sku.paused));
     const onlyBundles = Boolean((known ?? now.summaries)?.length && (known ?? now.summaries).every(isBundle));
     openers.get('Restock')?.toggleAttribute('hidden', onlyBundles || (Boolean(known) && !known.some(isTracked)));
-    for (const name of ['Limit', 'Shipped']) openers.get(name)?.toggleAttribute('hidden', onlyBundles);
+    for (const name of ['Limit', 'Drop', 'Shipped']) openers.get(name)?.toggleAttribute('hidden', onlyBundles);
     components.href = skuLink(now.one?.sku ?? '');
     components.hidden = !onlyBundles || !now.one || components.hash === location.hash;
     text(toggle, `${paused ? 'Resume' : 'Pause'} ${now.name}`);

@@ -14,7 +14,10 @@ import {ask, el, joinWithAnd, json, lines, request, units} from './ui.js';
  * @property {number} refused
  * @property {{detail: string}[]} reasons
  * @property {{code: string, detail: string}[]} [warnings]
+ * @property {SideEffects} [side_effects]
  */
+/** @typedef {import('./restock-review.js').SideEffects} SideEffects */
+/** @typedef {(effects: SideEffects | undefined) => Promise<void>} Confirm */
 
 const MAX_NAMED_SKUS = 10;
 const PAGE_SIZE = '1000';
@@ -103,10 +106,12 @@ async function askAboutRepeat(reference, known, otherCount) {
  * runImport imports a delivery, and returns its result in the form of a bulk change.
  * @param {Delivery} delivery
  * @param {Row[]} withoutStock are the rows of further SKUs, which the result lists as rejected.
+ * @param {Confirm} confirm
  */
-async function runImport(delivery, withoutStock) {
+async function runImport(delivery, withoutStock, confirm) {
   /** @type {ImportSummary} */
-  const {plan} = await (await send(delivery, {dry_run: '1'})).json();
+  const {plan, side_effects: effects} = await (await send(delivery, {dry_run: '1'})).json();
+  await confirm(effects);
   /** @type {ImportSummary} */
   const {id, changed, refused, reasons, warnings = []} = await (await send(delivery, {plan})).json();
   if (refused > 0) throw new Error(`${units(refused, 'SKU')} could not be restocked. ${reasons[0]?.detail} Click “Update stock” again to finish.`);
@@ -128,8 +133,9 @@ async function runImport(delivery, withoutStock) {
  * change. Those are the SKUs whose reference the user wants to repeat, and those that an import would treat differently,
  * such as a SKU that has just been deleted.
  * @param {Delivery} entered
+ * @param {Confirm} confirm gets the side effects just before the import.
  */
-export async function importDelivery(entered) {
+export async function importDelivery(entered, confirm) {
   let rows = await previewRows(entered);
   const delivery = {...entered, allow: await askAboutCounts(rows)};
   if (delivery.allow) rows = await previewRows(delivery);
@@ -138,7 +144,7 @@ export async function importDelivery(entered) {
   const repeats = known.length > 0 && await askAboutRepeat(delivery.reference, known, importable.length);
   const others = rows.filter((row) => !isImportable(row) && (repeats || !isKnown(row)));
   if (importable.length === 0) return {remaining: namesOf(others)};
-  const result = await runImport({...delivery, skus: importable}, others.filter(hasNoStock));
+  const result = await runImport({...delivery, skus: importable}, others.filter(hasNoStock), confirm);
   const included = rows.filter((row) => isImportable(row) && row.warning?.code === 'included-in-count').length;
   return {result: {...result, included_in_count: included}, remaining: namesOf(others.filter((row) => !hasNoStock(row)))};
 }

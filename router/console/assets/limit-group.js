@@ -3,7 +3,7 @@
 import {withParameters} from './address.js';
 import {nameOfGroup} from './product-name.js';
 import {inSizeOrder} from './size-order.js';
-import {el, units} from './ui.js';
+import {el, json, units} from './ui.js';
 
 /**
  * @typedef {{sku: string, name?: string, metadata?: {name?: unknown}, paused: boolean, available: number, reserved: number,
@@ -41,6 +41,9 @@ export async function findGroup(read, name, filter = '') {
     throw error;
   }
 }
+
+// readGroup is findGroup for a dialog, whose reads do not end with a page.
+export const readGroup = (/** @type {string} */ name) => findGroup((path, parameters) => json('GET', withParameters(path, parameters)), name);
 
 // matchesSearch reports whether the API's search finds a SKU, which it does by the SKU and the product name.
 export function matchesSearch(/** @type {{sku: string, name?: string}} */ {sku, name = ''}, /** @type {string} */ search) {

@@ -1,4 +1,4 @@
-// The buttons that prepare a SKU for its next drop.
+// The buttons that reset a SKU's limits and clear its waitlist. drop-dialog.js prepares a whole drop.
 import {ask, count, el, json, newKey, say, skuPath, units} from './ui.js';
 
 /** @typedef {{sku: string, max_per_buyer: number, limit_group?: string, waiting?: number}} SKU */

@@ -1,12 +1,16 @@
 // The question before a change to which the server objects, or about which it warns: the change admits waiting buyers, makes the
-// SKUs of a limit group differ, or schedules a start behind a waitlist.
+// SKUs of a limit group differ, joins the group of other SKUs, or schedules a start behind a waitlist.
 // If the user cancels, the functions here throw an AbortError, which leaves an underlying form open.
 import {objectionList, objectionsOf} from './objections.js';
 import {serverNow} from './server-clock.js';
+import {describeSharedGroups} from './shared-groups.js';
 import {ask, el, json} from './ui.js';
 
 /** @typedef {import('./objections.js').Objection} Objection */
-/** @typedef {{objections?: Objection[], warning?: string, interrupted_draws?: string[], divergence?: string, old_waitlist?: string}} Check */
+/**
+ * @typedef {{objections?: Objection[], warning?: string, interrupted_draws?: string[], divergence?: string, old_waitlist?: string,
+ *   side_effects?: {shared_groups?: string[]}}} Check
+ */
 /** @typedef {{skus?: string[], paused?: boolean, rules?: Record<string, any>}} Change */
 
 const SCHEDULE_FIELDS = ['sale_starts_at', 'draw_seconds', 'sale_ends_at'];
@@ -68,9 +72,10 @@ export function warningsOf({objections = [], warning, divergence, old_waitlist: 
 }
 
 // questionFor returns the title and the button for the most serious part of a check.
-function questionFor(/** @type {Check} */ {objections, warning, divergence}) {
+function questionFor(/** @type {Check} */ {objections, warning, divergence, side_effects: effects}) {
   if (objections?.length) return {title: 'Apply this change anyway?', send: 'Apply change', danger: true};
   if (warning) return {title: 'Admit waiting buyers?', send: 'Admit buyers', danger: true};
+  if (effects?.shared_groups) return {title: 'Share the limit with other SKUs?', send: 'Share the limit', danger: true};
   if (divergence) return {title: 'Let the SKUs of a limit group differ?', send: 'Change anyway'};
   return {title: 'Serve the old waitlist first?', send: 'Schedule anyway'};
 }
@@ -81,7 +86,7 @@ function questionFor(/** @type {Check} */ {objections, warning, divergence}) {
  * @returns {Promise<string>} the value of the parameter "allow".
  */
 export async function confirmCheck(check) {
-  const warnings = warningsOf(check);
+  const warnings = [await describeSharedGroups(check.side_effects?.shared_groups), ...warningsOf(check)].filter(Boolean);
   if (warnings.length === 0 && !check.objections?.length) return '';
   const objections = objectionList();
   objections.show(check.objections);

@@ -62,7 +62,7 @@ export function skuSelection(onChange, fallbackFocus) {
   const remark = el('span.note');
   const selectAll = el('button.plain.as-stock', {onclick: selectAllResults});
   const wallboard = el('button', {onclick: () => location.assign(onWall([...named.keys()]))}, 'Open wallboard');
-  const actions = buttons(['Restock'], ['Limit', 'Opens', 'Ends', 'Shipped', wallboard, 'Delete']);
+  const actions = buttons(['Restock'], ['Limit', 'Opens', 'Ends', 'Drop', 'Shipped', wallboard, 'Delete']);
   const summaryLine = el('p.selection-summary', {}, el('span', {role: 'status'}, selectedCount, ' ', remark),
     selectAll, review.toggle, el('button.plain', {onclick: clear}, 'Clear selection'));
   const bar = el('section.chosen', {hidden: true, ariaLabel: 'Selected SKUs'},

@@ -11,13 +11,13 @@ import {el, units} from './ui.js';
  * selects the SKUs that are checked at the moment. Any other target is returned as it is.
  * @param {Target} target
  * @param {string} legend
- * @param {{only?: (sku: Member) => boolean, isChecked?: boolean}} options only limits the list to some SKUs.
+ * @param {{only?: (sku: Member) => boolean, isChecked?: (sku: string) => boolean}} options only limits the list to some SKUs.
  * @returns {Target}
  */
-export function withSKUChoice(target, legend, {only = () => true, isChecked = true} = {}) {
+export function withSKUChoice(target, legend, {only = () => true, isChecked = () => true} = {}) {
   if (!target.members) return target;
   /** @type {HTMLInputElement[]} */
-  const boxes = target.members.filter(only).map(({sku}) => el('input', {type: 'checkbox', value: sku, checked: isChecked, onchange: summarize}));
+  const boxes = target.members.filter(only).map(({sku}) => el('input', {type: 'checkbox', value: sku, checked: isChecked(sku), onchange: summarize}));
   const all = el('input', {type: 'checkbox', onchange: checkAll});
   const checkedSKUs = () => boxes.filter((box) => box.checked).map((box) => box.value);
 

@@ -17,7 +17,7 @@ import {curve, hero} from './stock.js';
 import {onWall} from './wall.js';
 
 export function sku(name) {
-  const act = buttons();
+  const act = buttons(['Restock', 'Limit', 'Drop']);
   const top = hero(el('h1', {}, name), act.element);
   const lastCount = el('p.note.last-count');
   top.element.append(lastCount);
@@ -98,6 +98,7 @@ function policy(name) {
 function rules(name, sku) {
   const named = typeof sku.metadata?.name === 'string' ? sku.metadata.name : '';
   const keys = new Map(); // Saving the same values again is a retry, and other values are another change.
+  let mayBeSaved = false; // An earlier attempt has an unknown outcome.
   return {
     title: `Edit policy for ${name}`, send: 'Save', text: 'Leave a field empty to remove its limit or date.',
     fields: [el('div.pairs', {}, ...policyInputs(sku), field('Product name', {name: 'name', maxLength: 200, value: named}))],
@@ -113,7 +114,9 @@ function rules(name, sku) {
       const {warning} = await askOnObjection(send, allowed).catch((error) => {
         // The cluster would replay a rejection, even after its cause has gone.
         if (error.problem?.status === 409) keys.delete(change);
+        mayBeSaved ||= error.isOutcomeUnknown;
         if (error.code !== 'precondition-failed') throw error;
+        if (mayBeSaved) throw new Error('An earlier attempt may have saved the policy, and the SKU has changed since. Click “Cancel”, and check the policy.');
         // Before format 12, a retry also conflicts with its own first attempt.
         if (error.followsTimeout) throw new Error('The request timed out, and the SKU has changed since. Click “Cancel”, and check whether the policy was saved.');
         throw new Error('Nothing was saved, because the SKU has changed since you opened this dialog. Click “Cancel”, and edit the policy again.');

@@ -1,0 +1,143 @@
+// @ts-check
+// The dialog "Next drop", which takes the start, the draw and the new stock of a product.
+import {drawField} from './draw.js';
+import {dropSteps} from './drop-steps.js';
+import {readGroup} from './limit-group.js';
+import {awaitChoice, openingNotice} from './opening.js';
+import {nameOfGroup} from './product-name.js';
+import {askWhetherToWait, nameSKUs} from './restock-review.js';
+import {inSizeOrder} from './size-order.js';
+import {ask, count, el, field, isTracked, json, say, skuPath, units, when} from './ui.js';
+
+/** @typedef {import('./drop-steps.js').SKU} SKU */
+/** @typedef {import('./drop-steps.js').Drop} Drop */
+
+const MAX_SKUS = 100;
+const SEND = 'Schedule drop';
+
+function requireFewSKUs(/** @type {number} */ skus) {
+  if (skus > MAX_SKUS) throw new Error(`A drop can have up to ${MAX_SKUS} SKUs, including all SKUs of its limit groups. Use “Set start” instead.`);
+}
+
+/**
+ * readProduct returns the given SKUs and all others of their limit groups. A reset covers a whole group, so a size that
+ * stayed on sale could be bought beyond the limit.
+ * @param {string[]} names
+ * @returns {Promise<SKU[]>}
+ */
+async function readProduct(names) {
+  const readAll = (/** @type {string[]} */ skus) => Promise.all(skus.map((sku) => json('GET', skuPath(sku, '?consistency=strong'))));
+  requireFewSKUs(names.length);
+  /** @type {SKU[]} */
+  const named = await readAll(names);
+  const others = [];
+  for (const name of new Set(named.flatMap((sku) => sku.limit_group || []))) {
+    const group = await readGroup(name);
+    if (!group) throw new Error(`The SKUs of the limit group ${name} could not be read. If your token has a SKU prefix, use one without.`);
+    others.push(...group.data.map(({sku}) => sku).filter((sku) => !names.includes(sku)));
+  }
+  requireFewSKUs(names.length + others.length);
+  return inSizeOrder([...named, ...await readAll(others)]);
+}
+
+function nameOfProduct(/** @type {SKU[]} */ skus) {
+  if (skus.length === 1) return nameSKUs(skus.map(({sku}) => sku));
+  const group = skus[0]?.limit_group;
+  return group && skus.every((other) => other.limit_group === group) ? nameOfGroup(group, skus) : units(skus.length, 'SKU');
+}
+
+// stockFields returns an input for the new units of each SKU that has its own stock.
+function stockFields(/** @type {SKU[]} */ skus) {
+  const stocked = skus.filter((sku) => isTracked(sku) && !sku.components);
+  const fields = stocked.map(({sku, available}) => field(sku, {type: 'number', min: 0, max: 1e9, 'data-sku': sku}, `${count(available)} left`));
+  const element = el('fieldset.drop-stock', {hidden: fields.length === 0}, el('legend', {}, 'Units to add'), el('div', {}, ...fields));
+
+  // restocks returns one bulk change for each quantity.
+  function restocks() {
+    const deltas = fields.map(({control}) => Number(control.value));
+    const skusWith = (/** @type {number} */ delta) => stocked.filter((_, i) => deltas[i] === delta).map(({sku}) => sku);
+    return [...new Set(deltas)].filter(Boolean).map((delta) => ({skus: skusWith(delta), delta}));
+  }
+  return {element, restocks};
+}
+
+const option = (/** @type {string} */ name, /** @type {string} */ label, /** @type {string} */ explanation) =>
+  el('label.option', {}, el('input', {name, type: 'checkbox', checked: true}), ` ${label}`, el('small.note', {}, explanation));
+
+// describePaused returns the sentence about the SKUs that a start does not put on sale, or '' if there are none.
+export function describePaused(/** @type {{sku: string, paused?: boolean}[]} */ skus) {
+  const paused = skus.filter((sku) => sku.paused).map(({sku}) => sku);
+  if (paused.length === 0) return '';
+  return `${nameSKUs(paused)} ${paused.length === 1 ? 'is' : 'are'} still paused, and will not go on sale until you click “Resume”.`;
+}
+
+function describeDrop(/** @type {SKU[]} */ skus, /** @type {Drop} */ {rules, restocks, resetsLimits, clearsWaitlists}) {
+  const draw = rules.draw_seconds ? `with a draw of ${units(rules.draw_seconds, 'second')}` : 'without a draw';
+  const added = restocks.reduce((sum, restock) => sum + restock.delta * restock.skus.length, 0);
+  return [
+    `The next drop of ${nameOfProduct(skus)} starts ${when(rules.sale_starts_at)}, ${draw}.`,
+    added && `Added ${units(added)}.`,
+    resetsLimits && 'All buyers’ limits were reset.',
+    clearsWaitlists && 'The waitlists are empty.',
+  ].filter(Boolean).join(' ');
+}
+
+/**
+ * askForNextDrop opens the dialog, and resolves when the drop is scheduled. It throws an AbortError if the user cancels.
+ * @param {string[]} names
+ * @param {{asksForStock?: boolean}} [options] A caller that has its own restock sets asksForStock to false.
+ */
+export async function askForNextDrop(names, {asksForStock = true} = {}) {
+  const skus = await readProduct(names);
+  const steps = dropSteps(skus);
+  const stock = stockFields(asksForStock ? skus : []);
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const waiting = skus.reduce((sum, sku) => sum + (sku.waiting ?? 0), 0);
+  const paused = describePaused(skus);
+
+  async function schedule(/** @type {{start: string, end: string, draw_seconds: string, reset?: string, clear?: string}} */ values) {
+    const rules = {
+      sale_starts_at: new Date(values.start).toISOString(),
+      sale_ends_at: values.end ? new Date(values.end).toISOString() : null,
+      draw_seconds: Number(values.draw_seconds) || null,
+    };
+    const drop = {rules, restocks: stock.restocks(), resetsLimits: Boolean(values.reset), clearsWaitlists: Boolean(values.clear)};
+    try {
+      await steps.run(drop, `Click “${SEND}” again to finish.`);
+    } finally {
+      stock.element.disabled = steps.hasRestocked();
+      dispatchEvent(new Event('changed'));
+    }
+    say([describeDrop(skus, drop), steps.describeLimits(), paused].filter(Boolean).join(' '), Boolean(paused));
+  }
+
+  await awaitChoice((resolve) => ask({
+    title: `Next drop of ${nameOfProduct(skus)}`,
+    text: `The sale of ${nameSKUs(skus.map(({sku}) => sku))} closes now, and opens again at the start.`,
+    fields: [
+      paused ? openingNotice(paused) : null,
+      field(`Start (${zone})`, {name: 'start', type: 'datetime-local', required: true}),
+      field('End (optional)', {name: 'end', type: 'datetime-local'}),
+      drawField({seconds: Math.max(...skus.map((sku) => sku.draw_seconds ?? 0))}),
+      stock.element,
+      skus.some((sku) => sku.max_per_buyer) ? option('reset', 'Reset all buyers’ limits', 'Earlier orders stop counting. This can’t be undone.') : null,
+      option('clear', `Clear the waitlists (${count(waiting)} waiting)`, 'Otherwise, those buyers are served before the draw. This can’t be undone.'),
+    ],
+    send: SEND,
+    done: (values) => schedule(values).then(resolve),
+  }));
+}
+
+/**
+ * confirmSideEffects must precede a restock. It asks about each side effect of the dry run, and applies the answers.
+ * @param {import('./restock-review.js').SideEffects | undefined} effects
+ * @param {ReturnType<typeof import('./restock-review.js').preorderLimits>} limits
+ * @param {string[]} [product] are the SKUs that a next drop would cover. The default is those that have sold out.
+ */
+export async function confirmSideEffects(effects, limits, product) {
+  const soldOut = effects?.sold_out_draws;
+  if (soldOut && await askWhetherToWait(soldOut)) await askForNextDrop(product ?? soldOut, {asksForStock: false});
+  await limits.choose(effects);
+  await limits.apply();
+  if (limits.isChanged()) say(limits.describe()); // The restock may still fail.
+}
