@@ -1,7 +1,6 @@
 package allocator
 
 import (
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -50,20 +49,6 @@ const (
 	MatchAllWords
 )
 
-// Matches reports whether text matches query. An empty query matches every text.
-func (s MatchMode) Matches(text, query string) bool {
-	switch {
-	case query == "" || text == query:
-		return true
-	case s == MatchAllWords:
-		words := normalizedWords(query)
-		joined := strings.Join(normalizedWords(text), "")
-		isMissing := func(word string) bool { return !strings.Contains(joined, word) }
-		return len(words) > 0 && !slices.ContainsFunc(words, isMissing)
-	}
-	return s == MatchIgnoreCase && text != "" && strings.EqualFold(trimForSearch(text), trimForSearch(query))
-}
-
 // trimForSearch removes the surrounding spaces and a leading #.
 func trimForSearch(text string) string {
 	return strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(text), "#"))
@@ -86,18 +71,6 @@ func AppendNormalized(b []byte, text string) []byte {
 		b = utf8.AppendRune(b, r)
 	}
 	return b
-}
-
-// accentFolder maps the common spellings of Western European letters to one form, so that Müller, Mueller and
-// Muller are equal.
-var accentFolder = strings.NewReplacer(strings.Fields(
-	"ae a oe o ue u ä a ö o ü u ß ss á a à a â a ã a å a ç c é e è e ê e ë e í i î i ï i ñ n ó o ô o õ o ø o ú u û u",
-)...)
-
-// normalizedWords splits text at separators, after converting it to lower case and removing accents.
-func normalizedWords(text string) []string {
-	isSeparator := func(r rune) bool { return strings.ContainsRune(" \u00a0#-–—_.,;:/@+", r) }
-	return strings.FieldsFunc(accentFolder.Replace(strings.ToLower(text)), isSeparator)
 }
 
 // PreorderFilter selects pre-orders by their state.

@@ -26,7 +26,7 @@ func (s *persistentState) FindReservationByKey(f allocator.ReservationFilter) (f
 		return nil
 	}
 	if p := s.records.Page(h.Slot); p != nil {
-		return s.stock.appendRecordIfMatches(nil, &f, s.cfg.Shard, p, h.RecordIndex)
+		return s.stock.appendRecordIfMatches(nil, newRecordFilter(&f), s.cfg.Shard, p, h.RecordIndex)
 	}
 	page, at, ok := s.records.Receipts.Find(s.records.PurgedRecordSeq(h))
 	if !ok {
@@ -56,9 +56,23 @@ func (v *View) UnhashedSalesUntil(f allocator.ReservationFilter) (until allocato
 	return until
 }
 
+// recordFilter is a filter with the matchers for its texts.
+type recordFilter struct {
+	*allocator.ReservationFilter
+	buyerMatcher, referenceMatcher allocator.TextMatcher
+}
+
+func newRecordFilter(f *allocator.ReservationFilter) *recordFilter {
+	return &recordFilter{
+		ReservationFilter: f,
+		buyerMatcher:      allocator.NewTextMatcher(f.MatchMode, f.BuyerID),
+		referenceMatcher:  allocator.NewTextMatcher(f.MatchMode, f.Reference),
+	}
+}
+
 // appendRecordIfMatches appends the reservation at an index of a record page to found, if it matches the filter.
 func (s *stock) appendRecordIfMatches(
-	found []allocator.Reservation, f *allocator.ReservationFilter, shard allocator.ShardID, p *records.Page, at int,
+	found []allocator.Reservation, f *recordFilter, shard allocator.ShardID, p *records.Page, at int,
 ) []allocator.Reservation {
 	r := &p.Records[at]
 	statusMatches := r.Status.IsOpen() || f.IncludeEnded || f.IncludeSold && r.Status == allocator.StatusConfirmed
@@ -70,16 +84,16 @@ func (s *stock) appendRecordIfMatches(
 		return found
 	}
 	buyer, reference := p.BuyerIDAndReference(r)
-	if !f.MatchMode.Matches(buyer, f.BuyerID) || !f.MatchMode.Matches(reference, f.Reference) {
+	if !f.buyerMatcher.Matches(buyer) || !f.referenceMatcher.Matches(reference) {
 		return found
 	}
 	var lines lineFilterMatches
 	progress := readProgress(p.Progress, uint8(at))
 	for i := range int(r.LineCount) {
 		l := p.Line(r, i)
-		lines.addLine(f, s, records.ReceiptLine{Bucket: l.Bucket, Units: l.Units}, r.Ended, progress.line(i))
+		lines.addLine(f.ReservationFilter, s, records.ReceiptLine{Bucket: l.Bucket, Units: l.Units}, r.Ended, progress.line(i))
 	}
-	if !lines.satisfy(f) {
+	if !lines.satisfy(f.ReservationFilter) {
 		return found
 	}
 	return append(found, s.reservationFromRecord(p, allocator.ReservationID{Shard: shard, Seq: p.Seq(at)}, at))

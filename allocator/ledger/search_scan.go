@@ -19,7 +19,7 @@ const maxLinesInSearchResult = 250 * allocator.MaxLinesFormat5
 func (v *View) SearchReservations(
 	f allocator.ReservationFilter, limit int, checkCanceled func() error,
 ) ([]allocator.Reservation, error) {
-	scan := searchScan{view: v, filter: &f, matcher: records.NewReceiptMatcher(&f), limit: limit}
+	scan := searchScan{view: v, filter: newRecordFilter(&f), matcher: records.NewReceiptMatcher(&f), limit: limit}
 	for recordPage, receiptPage := range v.pagesToSearch(&f) {
 		if err := checkCanceled(); err != nil {
 			return nil, err
@@ -71,7 +71,7 @@ func (v *View) pagesToSearch(f *allocator.ReservationFilter) iter.Seq2[*records.
 // searchScan is the state of one search.
 type searchScan struct {
 	view    *View
-	filter  *allocator.ReservationFilter
+	filter  *recordFilter
 	matcher *records.ReceiptMatcher
 	limit   int
 	// nameMatches is indexed by bucket. It fits into the CPU's cache, unlike the buckets of a large catalog.
@@ -130,7 +130,7 @@ func (s *searchScan) readReceipts(p *records.ReceiptPage) {
 
 func (s *searchScan) addReceiptIfMatches(p *records.ReceiptPage, at int) {
 	if !s.isFull() {
-		s.found = s.view.stock.appendReceiptIfMatches(s.found, s.filter, s.view.cfg.Shard, p, at)
+		s.found = s.view.stock.appendReceiptIfMatches(s.found, s.filter.ReservationFilter, s.view.cfg.Shard, p, at)
 	}
 }
 

@@ -136,3 +136,16 @@ func TestReceiptsOfFormat5HaveNoTextHashes(t *testing.T) {
 		t.Error("the replicas have different snapshots, want equal ones")
 	}
 }
+
+func TestPartialSearchAllocatesNothingPerOrder(t *testing.T) {
+	const orders = 100
+	s := newSearchFixture(t, format.Newest)
+	for range orders {
+		s.sellTo("Ann.Müller@x", "#W-1001")
+	}
+	view := s.Freeze()
+	filter := saleFilter("ann", "W-7", allocator.MatchAllWords)
+	if got := testing.AllocsPerRun(10, func() { expectFound(t, view, filter) }); got >= orders {
+		t.Errorf("a search among %d orders allocated %v times, want less than once per order", orders, got)
+	}
+}
