@@ -30,6 +30,15 @@ func (c *Conn) Close() error {
 	return c.Socket.Close()
 }
 
+// CloseWrite ends the output of the connection. net/http needs it after a request that it has not read completely,
+// because Close then resets the connection, and the client never sees the end of the response.
+func (c *Conn) CloseWrite() error {
+	if socket, ok := c.Socket.(interface{ CloseWrite() error }); ok {
+		return socket.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
 // Listener is a listener with a limit on its open connections.
 type Listener struct {
 	net.Listener

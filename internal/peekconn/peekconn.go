@@ -2,7 +2,10 @@
 // again.
 package peekconn
 
-import "net"
+import (
+	"errors"
+	"net"
+)
 
 // Conn is a connection that returns Peeked before any further data.
 type Conn struct {
@@ -22,3 +25,11 @@ func (c *Conn) Read(b []byte) (int, error) {
 
 // NetConn returns the underlying connection, as tls.Conn does.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
+
+// CloseWrite ends the output of the underlying connection, if that connection supports it.
+func (c *Conn) CloseWrite() error {
+	if conn, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return conn.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
