@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// eventPollInterval is how often a reader polls for new events. During a sale, a reader and its connection
-	// therefore wake up twenty times per second instead of once per event.
+	// eventPollInterval is the shortest time between two polls of a reader that is up to date. During a sale, a reader
+	// and its connection therefore wake up twenty times per second instead of once per event.
 	eventPollInterval = 50 * time.Millisecond
 	// maxEventReaders bounds the memory of the readers, each of which needs a few hundred kilobytes.
 	maxEventReaders = 256
@@ -36,6 +36,7 @@ type eventFeed struct {
 	*core
 	readers         atomic.Int64 // The readers that count toward maxEventReaders.
 	reservedReaders atomic.Int64 // The readers that count toward reservedEventReaders.
+	watch           eventWatch
 
 	mu        sync.Mutex
 	pages     map[pageKey]*EventPage
@@ -49,6 +50,8 @@ type EventStreamRequest struct {
 	After            string // The cursor at which the stream starts. If it is empty, the stream starts now.
 	UsesReservedSlot bool   // The stream may use a slot that is reserved for exporters.
 	IncludesReceipts bool   // Each snapshot is followed by the orders that have only a receipt.
+	// SnapshotSKU is the only SKU that the caller needs, or empty. Snapshots may omit the events without that SKU.
+	SnapshotSKU allocator.SKU
 }
 
 // EventBatch contains the next events of a stream, and the state of the stream after them.
@@ -65,7 +68,7 @@ type EventBatch struct {
 
 // StreamEvents streams the events of all shards until ctx ends, in order within each shard.
 //
-// It calls deliver several times per second, with no pages if there are no new events. deliver must advance the
+// It calls deliver about once per second or more often, with no pages if there are no new events. deliver must advance the
 // cursor past each event, and can end the stream by returning an error.
 //
 // It returns an *EventGap if events after the cursor are no longer retained. It returns an *Unavailable once an active shard
@@ -91,9 +94,11 @@ func (f *eventFeed) StreamEvents(ctx context.Context, request EventStreamRequest
 			cursor.shards[shard].endReceipts()
 		}
 	}
+	ctx, stopWatching := context.WithCancel(ctx)
+	defer stopWatching()
 	r := &eventReader{
 		eventFeed: f, ctx: ctx, cursor: cursor, deliver: deliver, includesReceipts: request.IncludesReceipts,
-		startedAt: time.Now(), shards: make([]shardProgress, f.shardCount),
+		snapshotSKU: request.SnapshotSKU, startedAt: time.Now(), shards: make([]shardProgress, f.shardCount),
 	}
 	if err := r.resolveStartPositions(); err != nil {
 		return err
@@ -121,6 +126,7 @@ type eventReader struct {
 	shards    []shardProgress
 	pacer     *eventPacer // It is nil unless the stream is behind.
 
+	snapshotSKU       allocator.SKU
 	includesReceipts  bool
 	areReceiptsPaused bool // The pacer has postponed the next receipts.
 
@@ -131,6 +137,7 @@ type eventReader struct {
 // shardProgress is the outcome of a reader's last read from a shard.
 type shardProgress struct {
 	isReadable   bool      // The shard responded.
+	isEmpty      bool      // The page had no events.
 	hasMore      bool      // The page was full or old, so more events may follow immediately.
 	unsentSince  time.Time // The time from which those events may date.
 	failure      error     // The error of the read.
@@ -213,7 +220,7 @@ func (r *eventReader) run() error {
 		if hasSentReceipts && r.ctx.Err() == nil {
 			continue
 		}
-		if wait := time.Until(due); wait > 0 && !sleep.For(r.ctx, wait) {
+		if !r.awaitNextPoll(due) {
 			if err := r.stallError(0); err != nil {
 				return err
 			}
@@ -358,6 +365,7 @@ func (r *eventReader) recordPage(p *EventPage) {
 	at.tasks &^= skipGap // A later gap must be reported again.
 	s := &r.shards[p.shard]
 	s.recordSuccess()
+	s.isEmpty = len(p.Events) == 0
 	s.hasMore = time.Since(p.readAt) > maxUpToDateEventAge // Another reader has left the page in the cache.
 	s.unsentSince = p.readAt
 	if p.isFull() && len(p.Events) > 0 {

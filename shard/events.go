@@ -3,9 +3,10 @@ package shard
 import (
 	"context"
 	"errors"
+	"iter"
 	"time"
 
-	"stockade/allocator/ledger"
+	"stockade/allocator"
 	"stockade/internal/sleep"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
@@ -39,6 +40,9 @@ func (srv rpcServer) ReadEvents(
 		resp.Reason = shardrpc.ReasonNotReady
 		return resp, nil
 	}
+	if req.AwaitsEvents {
+		r.events.AwaitEvents(ctx, req.From, shardrpc.MaxEventWait)
+	}
 	if req.LeaderOnly {
 		resp.Reason, _ = r.checkServing(ctx, true) // A deposed leader would start before acknowledged writes.
 	}
@@ -52,7 +56,7 @@ func (srv rpcServer) ReadEvents(
 		return r.emitReceipts(ctx, *req.ReceiptsAfter, emit)
 	}
 	if req.From == (events.Position{}) {
-		resp.Next, err = r.emitStateAsEvents(ctx, emit)
+		resp.Next, err = r.emitStateAsEvents(ctx, req.SnapshotSKU, emit)
 		return resp, err
 	}
 	return r.emitPage(req, emit)
@@ -113,12 +117,14 @@ func (r *replica) awaitPosition(ctx context.Context, position events.Position) b
 	return !r.shutdownStarted.Load()
 }
 
-// emitStateAsEvents emits events that describe the whole current state of the shard, for a reader without a
+// emitStateAsEvents emits events that describe the current state of the shard, or of one SKU, for a reader without a
 // position. It returns the position at which the reader continues.
 //
 // It fails if the context of viewContext ends meanwhile. A separate goroutine owns the frozen view, so that a reader
 // that is stuck in emit cannot keep the old state in memory. That goroutine ends with ctx.
-func (r *replica) emitStateAsEvents(ctx context.Context, emit func(entries []byte) error) (events.Position, error) {
+func (r *replica) emitStateAsEvents(
+	ctx context.Context, onlySKU allocator.SKU, emit func(entries []byte) error,
+) (events.Position, error) {
 	ctx, release := r.viewContext(ctx)
 	defer release()
 	header, view, err := r.fsm.Freeze(ctx)
@@ -126,7 +132,7 @@ func (r *replica) emitStateAsEvents(ctx context.Context, emit func(entries []byt
 		return events.Position{}, err
 	}
 	pages := make(chan []byte)
-	go sendStateAsEvents(ctx, view, header.Index, pages)
+	go sendStateAsEvents(ctx, view.CurrentStateEvents(onlySKU), header.Index, pages)
 	for page := range pages {
 		if err := emit(page); err != nil {
 			return events.Position{}, err
@@ -138,17 +144,28 @@ func (r *replica) emitStateAsEvents(ctx context.Context, emit func(entries []byt
 	return events.Position{Index: header.Index + 1}, nil
 }
 
-// sendStateAsEvents sends the events that describe a view of the entries up to index. It closes pages when it has sent
-// all events or ctx has ended.
-func sendStateAsEvents(ctx context.Context, view *ledger.View, index uint64, pages chan<- []byte) {
+// sendStateAsEvents sends the chunks of events that describe the state after the entry at index. It joins small chunks
+// into one page. It closes pages when it has sent all events or ctx has ended.
+func sendStateAsEvents(ctx context.Context, chunks iter.Seq2[[]byte, uint32], index uint64, pages chan<- []byte) {
 	defer close(pages)
-	position := events.Position{Index: index}
-	for encoded, n := range view.CurrentStateEvents() {
+	send := func(page []byte) {
 		select {
-		case pages <- events.AppendEntry(nil, position, encoded):
+		case pages <- page:
 		case <-ctx.Done():
+		}
+	}
+	var page []byte
+	for encoded, first := range chunks {
+		page = events.AppendEntry(page, events.Position{Index: index, NumberInEntry: first}, encoded)
+		if len(page) >= events.FullPageBytes {
+			send(page)
+			page = nil
+		}
+		if ctx.Err() != nil {
 			return
 		}
-		position.NumberInEntry += uint32(n)
+	}
+	if len(page) > 0 {
+		send(page)
 	}
 }

@@ -91,10 +91,12 @@ func (s *State) emitShippedByTime(sku allocator.SKU, soldBefore allocator.Millis
 
 // CurrentStateEvents iterates over encoded events that describe the current state. There is one
 // allocator.EventSKUSnapshot for each SKU that this shard anchors, and one allocator.EventReservationSnapshot for each
-// reservation that has a record. It yields the events in chunks, each with its number of events. A chunk is valid until
-// the next iteration.
-func (v *View) CurrentStateEvents() iter.Seq2[[]byte, int] {
-	return func(yield func([]byte, int) bool) {
+// reservation that has a record. If onlySKU is not empty, it omits the other SKUs and the reservations without that SKU.
+//
+// It yields chunks of consecutive events, each with the number of its first event. Omitted events are numbered too,
+// because an event's ID contains its number. A chunk is valid until the next iteration.
+func (v *View) CurrentStateEvents(onlySKU allocator.SKU) iter.Seq2[[]byte, uint32] {
+	return func(yield func([]byte, uint32) bool) {
 		s := State{persistentState: persistentState{
 			cfg:          v.cfg,
 			clock:        v.clock,
@@ -103,43 +105,58 @@ func (v *View) CurrentStateEvents() iter.Seq2[[]byte, int] {
 			format5Since: v.format5Since,
 			rules:        v.rules,
 		}}
-		n := 0
-		weight := 0 // The total weight of the collected reservations.
-		// flushIf yields the collected events if due is true, and reports whether the iteration continues.
-		flushIf := func(due bool) bool {
-			if !due || n == 0 {
-				return true
-			}
-			more := yield(s.events, n)
+		var first, next uint32 // The numbers of the chunk's first event, and of the event after the chunk.
+		weight := 0            // The total weight of the chunk's events.
+		// flush yields the chunk unless it is empty, and reports whether the iteration continues.
+		flush := func() bool {
+			more := len(s.events) == 0 || yield(s.events, first)
 			s.events = s.events[:0]
-			n = 0
+			first = next
 			weight = 0
 			return more
 		}
 		for bucketNo := range uint32(v.stock.buckets.Len()) {
-			if b := v.stock.buckets.At(bucketNo); b.isAnchor && !b.policy.Deleted {
-				s.emitSKUEvent(allocator.EventSKUSnapshot, bucketNo, 0, "")
-				n++
+			b := v.stock.buckets.At(bucketNo)
+			if !b.isAnchor || b.policy.Deleted {
+				continue
 			}
-			if !flushIf(n == records.RecordsPerPage) {
+			next++
+			isWanted := onlySKU == "" || b.sku() == onlySKU
+			if isWanted {
+				s.emitSKUEvent(allocator.EventSKUSnapshot, bucketNo, 0, "")
+				weight++
+			}
+			if (!isWanted || weight >= records.RecordsPerPage) && !flush() {
 				return
 			}
 		}
 		for slot, p := range v.records.SortedPages() {
 			for i := range p.Count {
-				if p.Records[i].Kind == allocator.KindReserve {
-					s.emitReservationEvent(allocator.EventReservationSnapshot, records.Handle{Slot: slot, RecordIndex: i})
-					n++
-					weight += allocator.CartWeight(int(p.Records[i].LineCount))
+				r := &p.Records[i]
+				if r.Kind != allocator.KindReserve {
+					continue
 				}
-				if !flushIf(weight >= records.RecordsPerPage) {
+				next++
+				isWanted := onlySKU == "" || v.stock.recordHasSKU(p, r, onlySKU)
+				if isWanted {
+					s.emitReservationEvent(allocator.EventReservationSnapshot, records.Handle{Slot: slot, RecordIndex: i})
+					weight += allocator.CartWeight(int(r.LineCount))
+				}
+				if (!isWanted || weight >= records.RecordsPerPage) && !flush() {
 					return
 				}
 			}
-			if !flushIf(true) {
-				return
-			}
 		}
-		flushIf(true)
+		flush()
 	}
+}
+
+// recordHasSKU reports whether a record of a page has a line with a SKU.
+func (s *stock) recordHasSKU(p *records.Page, r *records.Record, sku allocator.SKU) bool {
+	for i := range int(r.LineCount) {
+		if s.at(p.Line(r, i).Bucket).sku() == sku {
+			return true
+		}
+	}
+	return false
 }

@@ -3,6 +3,7 @@ package ledger_test
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"reflect"
 	"slices"
 	"testing"
@@ -95,9 +96,10 @@ func checkEventsOfLog(t *testing.T, log []logEntry) map[allocator.EventKind]int 
 			again = restoreView(t, again.Freeze())
 		}
 	}
-	for events := range state.Freeze().CurrentStateEvents() {
+	for events := range state.Freeze().CurrentStateEvents("") {
 		now.applyEvents(t, events)
 	}
+	checkSnapshotsOfSingleSKUs(t, state.Freeze())
 	if len(now.reservations) == 0 || len(now.skus) == 0 {
 		t.Fatal("the log leaves no reservations or no SKUs, want some of both")
 	}
@@ -170,6 +172,38 @@ func TestEventOfReturnAfterPurge(t *testing.T) {
 	for e, err := range allocator.DecodeEvents(s.EncodedEventsOfBatch()) {
 		if err != nil || e.Kind != allocator.EventReturnedAfterPurge || e.Reservation.ID != sold || !reflect.DeepEqual(e.Reservation.Lines, lines) {
 			t.Errorf("got the event %+v and the error %v, want a late return with the returned lines", e, err)
+		}
+	}
+}
+
+// checkSnapshotsOfSingleSKUs checks that the snapshot of each SKU has exactly those events of the whole snapshot that
+// involve the SKU, with the same numbers.
+func checkSnapshotsOfSingleSKUs(t *testing.T, view *ledger.View) {
+	snapshotOf := func(sku allocator.SKU) map[uint32]allocator.Event {
+		byNumber := make(map[uint32]allocator.Event)
+		for encoded, number := range view.CurrentStateEvents(sku) {
+			for e, err := range allocator.DecodeEvents(bytes.Clone(encoded)) {
+				if err != nil {
+					t.Fatal(err)
+				}
+				byNumber[number] = e
+				number++
+			}
+		}
+		return byNumber
+	}
+	whole := snapshotOf("")
+	for _, skuEvent := range whole {
+		if skuEvent.Kind != allocator.EventSKUSnapshot {
+			continue
+		}
+		sku := skuEvent.SKU.SKU
+		want := maps.Clone(whole)
+		maps.DeleteFunc(want, func(_ uint32, e allocator.Event) bool {
+			return e.SKU.SKU != sku && !slices.ContainsFunc(e.Reservation.Lines, func(l allocator.Line) bool { return l.SKU == sku })
+		})
+		if got := snapshotOf(sku); !reflect.DeepEqual(got, want) {
+			t.Errorf("the snapshot of %s:\n got %+v\nwant %+v", sku, got, want)
 		}
 	}
 }

@@ -200,7 +200,11 @@ func TestLargeCartsAreWeighted(t *testing.T) {
 		}
 	}
 	view := c.Freeze()
-	for _, count := range view.CurrentStateEvents() {
+	for encoded := range view.CurrentStateEvents("") {
+		count := 0
+		for range allocator.DecodeEvents(encoded) {
+			count++
+		}
 		if count > records.RecordsPerPage {
 			t.Errorf("a chunk has %d events, want at most %d", count, records.RecordsPerPage)
 		}

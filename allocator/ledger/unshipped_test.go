@@ -192,7 +192,7 @@ func reservationsInEvents(t testing.TB, encoded []byte) (all []allocator.Reserva
 
 // reservationsInEventSnapshot returns the reservations with a record, and the first page of those with only a receipt.
 func (c *testShard) reservationsInEventSnapshot() (all []allocator.Reservation) {
-	for encoded := range c.Freeze().CurrentStateEvents() {
+	for encoded := range c.Freeze().CurrentStateEvents("") {
 		all = append(all, reservationsInEvents(c.t, encoded)...)
 	}
 	return append(all, reservationsInEvents(c.t, c.ReceiptEvents(0))...)

@@ -3,6 +3,7 @@
 package events
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"time"
 
 	"stockade/allocator"
 )
@@ -57,6 +59,9 @@ type Log struct {
 	nextIndex  uint64 // The index after the last applied entry.
 	chunks     []chunk
 	bytes      int // The total capacity of the chunks.
+
+	newestIndex uint64        // The index of the last entry that had events.
+	changed     chan struct{} // It is closed when events are added or discarded. It is nil until a reader waits.
 }
 
 // chunk contains the encoded events of consecutive log entries. It is append-only, so that readers can use its
@@ -97,6 +102,8 @@ func (l *Log) add(index uint64, events []byte) (startedChunk bool) {
 	if len(events) == 0 {
 		return false
 	}
+	l.newestIndex = index
+	l.wakeReaders()
 	size := entryHeaderLen + len(events)
 	if n := len(l.chunks); n == 0 || cap(l.chunks[n-1].entries)-len(l.chunks[n-1].entries) < size {
 		l.addChunk(index, max(size, chunkSize))
@@ -137,6 +144,8 @@ func (l *Log) Reset(next uint64) {
 	l.nextIndex = next
 	l.chunks = nil
 	l.bytes = 0
+	l.newestIndex = 0
+	l.wakeReaders()
 }
 
 // Install is like Reset, but also replaces the erasures with those of a snapshot. It discards the events first, so that
@@ -207,6 +216,34 @@ func (l *Log) unfilteredEntriesFrom(at Position) (entries []byte, next Position,
 		}
 	}
 	return entries, Position{Index: l.nextIndex}, nil
+}
+
+// AwaitEvents waits up to limit for an entry with events at or after a position. It also returns if such events may have
+// been discarded, or if ctx ends.
+func (l *Log) AwaitEvents(ctx context.Context, at Position, limit time.Duration) {
+	l.mu.Lock()
+	if l.changed == nil {
+		l.changed = make(chan struct{})
+	}
+	changed := l.changed
+	mayHaveEvents := at.Index <= l.newestIndex || at.Index < l.firstIndex
+	l.mu.Unlock()
+	if mayHaveEvents {
+		return
+	}
+	select {
+	case <-changed:
+	case <-time.After(limit):
+	case <-ctx.Done():
+	}
+}
+
+// wakeReaders ends the calls of AwaitEvents. The caller holds mu.
+func (l *Log) wakeReaders() {
+	if l.changed != nil {
+		close(l.changed)
+		l.changed = nil
+	}
 }
 
 // HasReached reports whether the replica has applied all entries before a position.

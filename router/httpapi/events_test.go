@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"stockade/internal/testutil/simtime"
@@ -199,4 +200,33 @@ func TestShipmentByTimeHasEventWithCutoff(t *testing.T) {
 	if got := h.eventsAfter(after); !slices.ContainsFunc(got, isWanted) {
 		t.Errorf("got the events %+v, want a shipment by time of mug with the cutoff %s", got, cutoff)
 	}
+}
+
+// TestSnapshotOfOneSKU checks that the shards get the filter, and that the events do not depend on whether they apply it.
+func TestSnapshotOfOneSKU(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
+		h.sellUnits("mug", 1, "ann")
+		h.shards.InterceptEventRead = func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
+			if r.From.Index == 0 && r.SnapshotSKU != "mug" {
+				t.Errorf("shard %d was asked for the snapshot of %q, want mug", r.Shard, r.SnapshotSKU)
+			}
+			return nil
+		}
+		readIDs := func() (ids []string) {
+			for _, e := range h.eventsAfter("0&sku=mug") {
+				if e.Type != "" {
+					ids = append(ids, e.ID)
+				}
+			}
+			return ids
+		}
+		got := readIDs()
+		synctest.Wait()
+		h.shards.IgnoresReadHints = true
+		if want := readIDs(); len(got) != 2 || !slices.Equal(got, want) {
+			t.Errorf("the snapshot has the events %q, want the two events %q", got, want)
+		}
+	})
 }

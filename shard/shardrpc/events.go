@@ -14,6 +14,8 @@ import (
 const (
 	// eventsTimeout limits a read of retained events. It does not apply to a read that starts with a snapshot.
 	eventsTimeout = time.Second
+	// MaxEventWait is how long a replica may hold a request that has AwaitsEvents. It adds to eventsTimeout.
+	MaxEventWait = time.Second
 	// MaxHoleWait is how long a reader waits for an unavailable replica that may have events which all other replicas
 	// lack. It is longer than the reboot of a machine.
 	MaxHoleWait = 10 * time.Minute
@@ -22,7 +24,7 @@ const (
 )
 
 // ReadEvents reads a shard's events from r.From onward, from any replica, and returns the position after them.
-// Node.ReadEvents describes consume. ReadEvents tries each node once, and does not wait for new events.
+// Node.ReadEvents describes consume. ReadEvents tries each node once.
 //
 // It fails with the error that consume returned, with an *UnavailableError, or with events.ErrNotRetained if no
 // replica retains the events. While an unavailable replica may have the events, the error is an
@@ -61,8 +63,12 @@ func (d *Dispatcher) ReadEventsForBackfill(ctx context.Context, r EventsRequest)
 // that ReadEvents returns, and Expired reports that every assigned replica has responded that it lacks the events.
 func (d *Dispatcher) readFromAnyReplica(ctx context.Context, r EventsRequest, consume func([]byte) error) (EventsResponse, error) {
 	if r.From != (events.Position{}) {
+		timeout := eventsTimeout
+		if r.AwaitsEvents {
+			timeout += MaxEventWait
+		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, eventsTimeout)
+		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
 	var consumeErr error

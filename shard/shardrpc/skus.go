@@ -21,6 +21,10 @@ type ListSKUsRequest struct {
 
 	Filter    SKUFilter `json:"Filter,omitzero"`
 	CountOnly bool      `json:"Count,omitzero"` // CountOnly returns the number of matching SKUs instead of their rows.
+	// CountsDecided is like CountOnly, but still returns the rows for which the shard cannot decide FlagSoldOut alone.
+	CountsDecided bool `json:"CountsDecided,omitzero"`
+	// IsOnlyActiveShard tells the shard that no other shard has units.
+	IsOnlyActiveShard bool `json:"OnlyActiveShard,omitzero"`
 	// LimitGroup asks for up to Limit SKUs of a limit group instead, in no particular order. The other conditions do not
 	// apply then.
 	LimitGroup allocator.LimitGroup `json:"Group,omitzero"`
@@ -35,7 +39,7 @@ func (r ListSKUsRequest) isValid() bool {
 // IsUnfiltered reports whether the request returns every SKU that it scans. The cost of such a request is bounded
 // by its limit.
 func (r ListSKUsRequest) IsUnfiltered() bool {
-	return !r.OnlyBundles && !r.CountOnly && r.Filter.Words == nil && r.Filter.RequiredFlags|r.Filter.ExcludedFlags == 0
+	return !r.OnlyBundles && !r.CountOnly && !r.CountsDecided && r.Filter.Words == nil && r.Filter.RequiredFlags|r.Filter.ExcludedFlags == 0
 }
 
 // IsForLimitGroup reports whether the request needs EvaluateLimitGroup instead of Evaluate.
@@ -109,6 +113,14 @@ func (f *SKUFilter) Matches(sku allocator.SKU, p *allocator.Policy, lowStock, ha
 	return true
 }
 
+// MatchesSoldOut reports whether a SKU that is or is not sold out passes the filter's FlagSoldOut.
+func (f *SKUFilter) MatchesSoldOut(isSoldOut bool) bool {
+	if isSoldOut {
+		return f.ExcludedFlags&FlagSoldOut == 0
+	}
+	return f.RequiredFlags&FlagSoldOut == 0
+}
+
 // containsFold reports whether text contains word, ignoring case. The word must be in lower case and not empty.
 // ASCII text, the common case, is searched without an allocation.
 func containsFold(text, word string) bool {
@@ -134,13 +146,14 @@ func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a L
 		if r.OnlyBundles && !s.Policy().IsBundle {
 			continue
 		}
-		if r.Filter.RequiredFlags&FlagSoldOut != 0 && s.Available() > 0 {
+		isSoldOut, isDecided := r.decideSoldOut(s)
+		if isDecided && !r.Filter.MatchesSoldOut(isSoldOut) {
 			continue
 		}
 		if !r.Filter.Matches(s.SKU(), s.Policy(), s.IsLowInStock(), a.KnowsShortfallFlag && s.HasShortfall(), name) {
 			continue
 		}
-		if r.CountOnly {
+		if r.CountOnly || r.CountsDecided && isDecided {
 			a.Count++
 			continue
 		}
@@ -149,6 +162,13 @@ func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a L
 		a.SKUs = append(a.SKUs, row)
 	}
 	return a
+}
+
+// decideSoldOut reports whether a SKU is sold out, if its anchor shard alone can tell. A bundle depends on its components,
+// and a SKU without available units here depends on the other active shards.
+func (r *ListSKUsRequest) decideSoldOut(s ledger.SKURow) (isSoldOut, isDecided bool) {
+	isSoldOut = s.Available() <= 0
+	return isSoldOut, !s.Policy().IsBundle && (!isSoldOut || r.IsOnlyActiveShard)
 }
 
 // EvaluateLimitGroup computes the response to a request for a limit group. It needs the live state, because a view has
