@@ -51,31 +51,35 @@ func WriteFile(path string, data []byte) error {
 // Write is like WriteFile, but streams the content from a function. If that function fails, the file stays unchanged.
 func Write(path string, writeContent func(io.Writer) error) error {
 	tmp := path + ".tmp"
-	// A leftover file could have wider permissions, or be a link to another file. If it stays, writeSynced fails.
+	// A leftover file could have wider permissions, or be a link to another file. If it stays, OpenFile fails.
 	_ = syscall.Unlink(tmp)
-	err := writeSynced(tmp, path, writeContent)
-	if err == nil {
-		err = os.Rename(tmp, path)
-	}
-	if err != nil {
-		_ = syscall.Unlink(tmp) // If this fails, the next write tries again.
-		return err
-	}
-	return platform.SyncDir(filepath.Dir(path))
-}
-
-// writeSynced writes the temporary file tmp, which is going to replace path.
-func writeSynced(tmp, path string, writeContent func(io.Writer) error) error {
 	f, err := os.OpenFile(tmp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, FileMode)
 	if err != nil {
 		return err
 	}
 	platform.CopyOwnerIfRoot(f, path)
-	err = writeContent(f)
+	return WriteVia(f, path, writeContent, nil)
+}
+
+// WriteVia is like Write, but uses an empty temporary file that the caller has created in the directory of path. If check
+// is not nil, the complete file must pass it before it replaces path. WriteVia closes tmp, and removes it after a failure.
+func WriteVia(tmp *os.File, path string, writeContent func(io.Writer) error, check func(file string) error) error {
+	err := writeContent(tmp)
 	if err == nil {
-		err = platform.Sync(f)
+		err = platform.Sync(tmp)
 	}
-	return errors.Join(err, f.Close())
+	err = errors.Join(err, tmp.Close())
+	if err == nil && check != nil {
+		err = check(tmp.Name())
+	}
+	if err == nil {
+		err = os.Rename(tmp.Name(), path)
+	}
+	if err != nil {
+		_ = syscall.Unlink(tmp.Name()) // If this fails, the next write tries again.
+		return err
+	}
+	return platform.SyncDir(filepath.Dir(path))
 }
 
 // MakeDir durably creates a directory and any missing parents. It fsyncs the parent even if the directory exists,

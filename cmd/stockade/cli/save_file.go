@@ -8,14 +8,15 @@ import (
 	"os"
 	"path/filepath"
 
+	"stockade/internal/atomicfile"
 	"stockade/internal/platform"
 )
 
 // tempFilePattern is the name pattern of a file that is still being written.
 const tempFilePattern = "stockade-unfinished-*.part"
 
-// SaveFileAtomically writes content to a temporary file, fsyncs it and renames it to path. If check is not nil, the
-// temporary file must pass check before it is renamed.
+// SaveFileAtomically saves content with atomicfile.WriteVia, which describes check. The temporary file has a unique name,
+// because the directory belongs to the user, and other commands may be writing to it.
 func SaveFileAtomically(path string, content io.Reader, check func(file string) error) error {
 	// The rename must not replace a special file such as /dev/stdout.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
@@ -36,20 +37,11 @@ func SaveFileAtomically(path string, content io.Reader, check func(file string) 
 	// The lock marks the file as in use. On a file system without locks, removeAbandonedTempFiles cannot lock the
 	// file either, and leaves it alone.
 	_, _ = platform.TryLock(f)
-	_, err = io.Copy(f, content)
-	if err == nil {
-		err = f.Sync()
+	copyContent := func(w io.Writer) error {
+		_, err := io.Copy(w, content)
+		return err
 	}
-	if err = errors.Join(err, f.Close()); err == nil && check != nil {
-		err = check(f.Name())
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return platform.SyncDir(dir)
+	return atomicfile.WriteVia(f, path, copyContent, check)
 }
 
 // removeAbandonedTempFiles deletes the temporary files that killed processes left in dir, so that they cannot fill
