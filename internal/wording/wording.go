@@ -3,7 +3,8 @@ package wording
 
 import (
 	"fmt"
-	"strconv"
+
+	"github.com/dustin/go-humanize"
 )
 
 // Count formats a number with the singular or plural of a regular noun, such as "1 unit" or "2 units".
@@ -20,23 +21,7 @@ func ByCount[N ~int | ~int64 | ~uint64](n N, singular, plural string) string {
 }
 
 // Thousands formats a number with commas as thousands separators.
-func Thousands(n int64) string {
-	text := strconv.FormatInt(n, 10)
-	for at := len(text) - 3; at > 0 && text[at-1] != '-'; at -= 3 {
-		text = text[:at] + "," + text[at:]
-	}
-	return text
-}
+func Thousands(n int64) string { return humanize.Comma(n) }
 
-// Size formats a number of bytes in decimal units, such as "12 kB", "64 MB" or "4.0 GB".
-func Size[N ~int64 | ~uint64](bytes N) string {
-	switch {
-	case bytes < 1e3:
-		return Count(bytes, "byte")
-	case bytes < 1e6:
-		return fmt.Sprintf("%d kB", bytes/1e3)
-	case bytes < 1e9:
-		return fmt.Sprintf("%d MB", bytes/1e6)
-	}
-	return fmt.Sprintf("%.1f GB", float64(bytes)/1e9)
-}
+// Size formats a number of bytes in decimal units with three digits, such as "640 MB" or "4.25 GB".
+func Size[N ~int64 | ~uint64](bytes N) string { return humanize.BytesN(uint64(max(bytes, 0)), 3) }

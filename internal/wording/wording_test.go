@@ -10,10 +10,10 @@ func TestFormats(t *testing.T) {
 		{Thousands(-123), "-123"},
 		{Thousands(-123456), "-123,456"},
 		{Thousands(1234567), "1,234,567"},
-		{Size(int64(999)), "999 bytes"},
-		{Size(int64(999_999)), "999 kB"},
-		{Size(int64(64e6)), "64 MB"},
-		{Size(uint64(4e9)), "4.0 GB"},
+		{Size(int64(999)), "999 B"},
+		{Size(int64(999_000)), "999 kB"},
+		{Size(int64(64e6)), "64.0 MB"},
+		{Size(uint64(4e9)), "4.00 GB"},
 	} {
 		if row.got != row.want {
 			t.Errorf("got %q, want %q", row.got, row.want)

@@ -180,7 +180,7 @@ func TestChecks(t *testing.T) {
 		"clock ahead":  {metric(1, `{peer="c"} 0.002`, `{peer="c"} 0.8`), []string{"warning clocks the clock on node c is 0.8 s ahead of the clock on node b"}},
 		"clock behind": {metric(1, `{peer="c"} 0.002`, `{peer="c"} -7`), []string{"warning clocks the clock on node b is 7.0 s ahead of the clock on node c"}},
 		"disk full": {func(o *observations) { o.cluster.Nodes[0].DiskFreeBytes = 4e9 },
-			[]string{"warning disks Sales continue, but the disk of node a is almost full: 4.0 GB of 100.0 GB free"}},
+			[]string{"warning disks Sales continue, but the disk of node a is almost full: 4.00 GB of 100 GB free"}},
 		"disk slow":             {func(o *observations) { o.cluster.Nodes[2].FsyncMS = 60 }, []string{"warning disks Sales continue, but a disk is slow"}},
 		"disk slow in the past": {metric(0, "4990", "4000"), nil},
 		"pinned leaders": {func(o *observations) {
@@ -203,7 +203,7 @@ func TestChecks(t *testing.T) {
 		"router memory": {router(func(r *routerReport) {
 			r.metrics = readMetrics(t, "# TYPE go_gc_gomemlimit_bytes gauge\ngo_gc_gomemlimit_bytes 1e9\n"+
 				"# TYPE process_resident_memory_bytes gauge\nprocess_resident_memory_bytes 9.5e8\n")
-		}), []string{"warning routers router r1 is using 950 MB of its memory limit of 1.0 GB"}},
+		}), []string{"warning routers router r1 is using 950 MB of its memory limit of 1.00 GB"}},
 		"router certificate": {router(func(r *routerReport) {
 			r.metrics = readMetrics(t, strings.Replace(healthyMetrics, "4e+09", "1e+09", 1))
 		}),
@@ -227,7 +227,7 @@ func TestChecks(t *testing.T) {
 		}, []string{"warning backups no backup has been taken"}},
 		"many files": {metric(0, "open_fds 60", "open_fds 60000"), []string{"warning files node a has 60000 open files"}},
 		"little memory": {func(o *observations) { o.machine = machineInfo{memoryBytes: 16e9, freeMemoryBytes: 1e9} },
-			[]string{"warning machine this machine has 1.0 GB of 16.0 GB of memory available"}},
+			[]string{"warning machine this machine has 1.00 GB of 16.0 GB of memory available"}},
 		"memory of the machine not measured": {func(o *observations) { o.machine.memoryErr = os.ErrPermission },
 			[]string{"warning machine cannot measure the memory of this machine: permission denied"}},
 		"disk not measured": {func(o *observations) { o.cluster.Nodes[1].DiskError = "input/output error" },

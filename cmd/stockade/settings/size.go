@@ -3,19 +3,12 @@ package settings
 import (
 	"errors"
 	"fmt"
-	"regexp"
-	"strconv"
+	"math"
 	"strings"
+	"unicode"
+
+	"github.com/dustin/go-humanize"
 )
-
-// sizePattern matches a number and its unit, such as "4GiB" or "1.5 GB".
-var sizePattern = regexp.MustCompile(`^(\d{1,6}(?:\.\d{1,3})?) ?([a-z]+)$`)
-
-// sizeUnits maps the units of a size to bytes. It includes the spelling that Kubernetes uses.
-var sizeUnits = map[string]float64{
-	"mb": 1e6, "mib": 1 << 20, "mi": 1 << 20,
-	"gb": 1e9, "gib": 1 << 30, "gi": 1 << 30,
-}
 
 var errInvalidSize = errors.New("must be a size such as 500MiB or 4GiB")
 
@@ -41,23 +34,21 @@ func optionalSizeKind(low, high int64) Kind {
 	}}
 }
 
-// parseSize returns the number of bytes in a size. Only 0 needs no unit.
+// parseSize returns the number of bytes in a size such as "4GiB" or "1.5 GB". Only 0 needs no unit. It rejects a comma,
+// because humanize would read "1,5GB" as 15 GB.
 func parseSize(text string) (int64, error) {
-	if text == "0" {
-		return 0, nil
-	}
-	parts := sizePattern.FindStringSubmatch(strings.ToLower(text))
-	if parts == nil || sizeUnits[parts[2]] == 0 {
+	lacksUnit := text != "0" && !strings.ContainsFunc(text, unicode.IsLetter)
+	if lacksUnit || strings.Contains(text, ",") {
 		return 0, errInvalidSize
 	}
-	n, err := strconv.ParseFloat(parts[1], 64)
-	return int64(n * sizeUnits[parts[2]]), err
+	size, err := humanize.ParseBytes(text)
+	return int64(min(size, math.MaxInt64)), err
 }
 
-// formatSize formats a whole number of MiB, such as "16MiB" or "4GiB".
+// formatSize formats a whole number of MiB, such as "16MiB" or "4GiB". Unlike humanize, it never rounds.
 func formatSize(bytes int64) string {
-	if bytes%(1<<30) == 0 {
-		return fmt.Sprintf("%dGiB", bytes>>30)
+	if bytes%humanize.GiByte == 0 {
+		return fmt.Sprintf("%dGiB", bytes/humanize.GiByte)
 	}
-	return fmt.Sprintf("%dMiB", bytes>>20)
+	return fmt.Sprintf("%dMiB", bytes/humanize.MiByte)
 }
