@@ -1,6 +1,6 @@
 // Command stockade runs Stockade nodes and routers, and is the command-line client that manages them.
 //
-// This package only assembles the commands. Each package in the commands directory defines a group of them, with the
+// This package only runs the commands. Each package in the commands directory defines a group of them, with the
 // flags, the help text and the output, and package cli contains the code that they share. The other subpackages do the
 // work. For example, server runs nodes and routers, settings loads the configuration, and admin calls the admin API.
 //
@@ -18,9 +18,11 @@ import (
 	"syscall"
 
 	"github.com/mattn/go-colorable"
+	"github.com/spf13/cobra"
 	_ "golang.org/x/crypto/x509roots/fallback" // Public CAs for systems that have none, such as the container image.
 
 	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/commands"
 	"stockade/cmd/stockade/server"
 	"stockade/cmd/stockade/settings"
 	"stockade/shard"
@@ -58,6 +60,9 @@ func runWithSignalContext(f func(context.Context) int) int {
 	})
 	return f(ctx)
 }
+
+// newRootCommand builds the "stockade" command for this build.
+func newRootCommand() *cobra.Command { return commands.NewRoot(cli.ReadVersionInfo(version, commit)) }
 
 // run executes a command line until it completes or ctx is canceled, and returns the exit code. It writes an error
 // to stderr as a log record if the log format is JSON, as a problem document with --json, and otherwise as text.

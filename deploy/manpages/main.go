@@ -1,57 +1,58 @@
-// Command manpages generates a manual page for each command of a stockade binary from the command's help text. The
-// pages therefore always match the binary, and the binary needs no code for them.
+// Command manpages generates a manual page for each command of stockade. It is a separate program, so that the stockade
+// binary needs no code for the pages. SOURCE_DATE_EPOCH sets their date.
 //
-//	go run ./deploy/manpages PROGRAM DIR VERSION DATE
+//	go run ./deploy/manpages DIR VERSION
 package main
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"slices"
-	"strings"
+	"regexp"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/cobra/doc"
+	"github.com/spf13/pflag"
+
+	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/commands"
 )
 
 func main() {
-	if len(os.Args) != 5 {
-		fmt.Fprintln(os.Stderr, "usage: manpages PROGRAM DIR VERSION DATE")
+	if len(os.Args) != 3 {
+		fmt.Fprintln(os.Stderr, "usage: manpages DIR VERSION")
 		os.Exit(2)
 	}
-	m := pageGenerator{binaryPath: os.Args[1], outputDir: os.Args[2], version: os.Args[3], date: os.Args[4]}
-	if err := m.writePages([]string{"stockade"}, "Inventory reservation service that never oversells"); err != nil {
+	if err := writePages(os.Args[1], os.Args[2]); err != nil {
 		fmt.Fprintln(os.Stderr, "manpages:", err)
 		os.Exit(1)
 	}
 }
 
-// helpWrapWidth is the width that the help is wrapped to. Lists keep their line breaks in a manual page, and must fit
-// into 80 columns after man has indented them.
-const helpWrapWidth = "70"
+func writePages(dir, version string) error {
+	root := commands.NewRoot(cli.VersionInfo{Version: version})
+	convertToMarkdown(root, make(map[*pflag.Flag]bool))
+	return doc.GenManTree(root, &doc.GenManHeader{Source: "Stockade " + version}, dir)
+}
 
-type pageGenerator struct{ binaryPath, outputDir, version, date string }
+// descriptionWidth lets a description fit into 80 columns after man has indented it.
+const descriptionWidth = 70
 
-// writePages writes the page of a command, and recursively the pages of its subcommands.
-func (m pageGenerator) writePages(path []string, summary string) error {
-	cmd := exec.CommandContext(context.Background(), m.binaryPath, slices.Concat(path[1:], []string{"--help"})...)
-	cmd.Env = append(os.Environ(), "COLUMNS="+helpWrapWidth)
-	help, err := cmd.Output()
-	if err != nil {
-		return fmt.Errorf("cannot run %s --help: %w", strings.Join(path, " "), err)
-	}
-	c, err := parseHelp(path, summary, string(help))
-	if err != nil {
-		return fmt.Errorf("cannot parse the help of %s: %w", strings.Join(path, " "), err)
-	}
-	file := filepath.Join(m.outputDir, pageName(path)+".1")
-	if err := os.WriteFile(file, []byte(c.formatManPage(m.version, m.date)), 0o644); err != nil {
-		return err
-	}
-	for _, sub := range c.subcommands {
-		if err := m.writePages(slices.Concat(path, []string{sub.name}), sub.text); err != nil {
-			return err
+// markupPattern matches the characters that have a meaning within a line of Markdown.
+var markupPattern = regexp.MustCompile(`[\\*_<>\[\]&]`)
+
+// convertToMarkdown converts the plain help texts of a command and its subcommands, because cobra/doc reads them as
+// Markdown. converted has the flags that are done, since commands can share a flag.
+func convertToMarkdown(cmd *cobra.Command, converted map[*pflag.Flag]bool) {
+	cmd.DisableAutoGenTag = true
+	cmd.Long = "```\n" + cli.ReflowDescription(cmp.Or(cmd.Long, cmd.Short), descriptionWidth) + "```"
+	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
+		if !converted[flag] {
+			converted[flag] = true
+			flag.Usage = markupPattern.ReplaceAllString(flag.Usage, `\$0`)
 		}
+	})
+	for _, sub := range cmd.Commands() {
+		convertToMarkdown(sub, converted)
 	}
-	return nil
 }

@@ -31,7 +31,7 @@ mkdir -p "$work/licenses" "$work/man/man1"
 cp ../../LICENSE "$work/licenses"
 # shellcheck disable=SC2086 # a word for each
 ./notices.sh $PLATFORMS >"$work/licenses/THIRD-PARTY-NOTICES.txt"
-go -C ../.. run ./deploy/manpages "$own" "$work/man/man1" "$VERSION" "$(git log -1 --format=%cs)"
+SOURCE_DATE_EPOCH=$(git log -1 --format=%ct) go -C ../.. run ./deploy/manpages "$work/man/man1" "$VERSION"
 for folder in $folders; do
   cp -r "$work"/licenses/* "$work/man" "$work/$folder"
   pack "$folder.tar.gz" "$folder"

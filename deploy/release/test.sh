@@ -89,7 +89,7 @@ contents() {
     grep -qF -e "$want" "$work/THIRD-PARTY-NOTICES.txt" || fail "the notices lack $want"
   done
   cmp "$work/LICENSE" "${self%/*}/../../LICENSE"
-  grep -qF -e '\-\-on\-hand' "$work/man/man1/stockade-sku-put.1" || fail "the manual lacks the flags of a command"
+  grep -qF -e --on-hand "$work/man/man1/stockade-sku-put.1" || fail "the manual lacks the flags of a command"
   ! grep -E '(^|[[:space:]=])/' stockade-*-modules.txt || fail "the list of modules has a path of this machine"
   ! tar -tf stockade-php-* | grep '\.tmpl$' || fail "the archive for PHP has a template"
   version=$("$work/stockade" version | sed 's/^stockade \([^+]*\)+.*/\1/')

@@ -38,7 +38,7 @@ func OutputWrapWidth(w io.Writer) int {
 }
 
 // PrintHelp prints a command's help in cobra's layout, wrapped to the width of the output. Usage lines and examples
-// are not wrapped, so that they can be copied. deploy/manpages parses this layout.
+// are not wrapped, so that they can be copied.
 func PrintHelp(cmd *cobra.Command, _ []string) {
 	out := cmd.OutOrStdout()
 	width := OutputWrapWidth(out)
@@ -52,7 +52,7 @@ func PrintHelp(cmd *cobra.Command, _ []string) {
 	if cmd.HasAvailableSubCommands() {
 		usage += "\n  " + cmd.CommandPath() + " [command]"
 	}
-	b.WriteString(reflowDescription(cmp.Or(cmd.Long, cmd.Short), width))
+	b.WriteString(ReflowDescription(cmp.Or(cmd.Long, cmd.Short), width))
 	section("Usage:", usage)
 	section("Examples:", cmd.Example)
 	for _, group := range cmd.Groups() {
@@ -99,9 +99,9 @@ func formatFlagList(flags *pflag.FlagSet, width int) string {
 // listMarkerPattern matches the start of a list item in a command's description.
 var listMarkerPattern = regexp.MustCompile(`^  (-|\d\.) `)
 
-// reflowDescription wraps the paragraphs and list items of a description to width. A list item starts with "  - " or "
+// ReflowDescription wraps the paragraphs and list items of a description to width. A list item starts with "  - " or "
 // 1. ", and its other lines are aligned with its text. All other indented lines are kept as they are.
-func reflowDescription(text string, width int) string {
+func ReflowDescription(text string, width int) string {
 	var b strings.Builder
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	for len(lines) > 0 {

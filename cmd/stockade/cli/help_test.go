@@ -35,7 +35,7 @@ five six.
   a command that is longer than the width
 Last.
 `
-	if got := reflowDescription(text, 19); got != want {
+	if got := ReflowDescription(text, 19); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }

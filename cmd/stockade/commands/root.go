@@ -1,4 +1,5 @@
-package main
+// Package commands assembles the commands of its subpackages. The program runs them, and deploy/manpages documents them.
+package commands
 
 import (
 	"github.com/spf13/cobra"
@@ -27,9 +28,8 @@ To get started:
   stockade sku     Manage SKUs and their stock
   stockade bench   Run a load test`
 
-// newRootCommand builds the "stockade" command with all of its subcommands.
-func newRootCommand() *cobra.Command {
-	build := cli.ReadVersionInfo(version, commit)
+// NewRoot builds the "stockade" command with all of its subcommands.
+func NewRoot(build cli.VersionInfo) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "stockade",
 		Short: "Inventory reservation service that never oversells",
