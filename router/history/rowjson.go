@@ -10,8 +10,9 @@ import (
 	json1 "github.com/go-json-experiment/json/v1"
 )
 
-// appendRows appends rows as JSON. The output is the same as that of encoding/json, but is produced much faster.
-// This matters with a large catalog, where nearly every sale has its own row.
+// appendRows appends rows as JSON. The output is the same as that of encoding/json, but is produced faster.
+// With a large catalog, nearly every sale has its own row, and encoding/json adds a third to the allocations of
+// BenchmarkCatalogue.
 func appendRows(b []byte, rows []Row) []byte {
 	b = append(b, '[')
 	for i := range rows {
