@@ -39,7 +39,8 @@ func (r ListSKUsRequest) isValid() bool {
 // IsUnfiltered reports whether the request returns every SKU that it scans. The cost of such a request is bounded
 // by its limit.
 func (r ListSKUsRequest) IsUnfiltered() bool {
-	return !r.OnlyBundles && !r.CountOnly && !r.CountsDecided && r.Filter.Words == nil && r.Filter.RequiredFlags|r.Filter.ExcludedFlags == 0
+	hasFilter := r.Filter.Words != nil || len(r.Filter.Spellings) > 0 || r.Filter.RequiredFlags|r.Filter.ExcludedFlags != 0
+	return !hasFilter && !r.OnlyBundles && !r.CountOnly && !r.CountsDecided
 }
 
 // IsForLimitGroup reports whether the request needs EvaluateLimitGroup instead of Evaluate.
@@ -87,6 +88,9 @@ type SKUFilter struct {
 	RequiredFlags SKUFlag          `json:"With"`
 	ExcludedFlags SKUFlag          `json:"Without"`
 	Now           allocator.Millis `json:"Now"`
+
+	// Spellings omits most SKUs that resemble none of some names. The caller must compare the names of the rows.
+	Spellings SpellingSet `json:"Resembles,omitempty"`
 }
 
 // Matches reports whether a SKU passes the filter. It ignores FlagSoldOut, which the caller must check. It calls
@@ -110,7 +114,7 @@ func (f *SKUFilter) Matches(sku allocator.SKU, p *allocator.Policy, lowStock, ha
 			return false
 		}
 	}
-	return true
+	return f.Spellings.Matches(sku)
 }
 
 // MatchesSoldOut reports whether a SKU that is or is not sold out passes the filter's FlagSoldOut.
