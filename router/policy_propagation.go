@@ -116,5 +116,5 @@ func (r *core) readPolicyVersions(ctx context.Context, skus []allocator.SKU) []s
 	ctx, cancel := context.WithTimeout(ctx, policyReadTimeout)
 	defer cancel()
 	r.metrics.allShardReads.Inc()
-	return r.dispatcher.ReadLevels(ctx, skus, false)
+	return r.dispatcher.ReadLevels(ctx, skus, false, false)
 }

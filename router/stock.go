@@ -70,9 +70,14 @@ func (r *stockOps) Stock(ctx context.Context, sku string, strong bool) (s Stock,
 // ForEachStock reads many SKUs, and calls visit for each one that exists, in order. The reports of each SKU count
 // every unit exactly once.
 func (r *stockOps) ForEachStock(ctx context.Context, skus []allocator.SKU, visit func(*Stock)) error {
+	return r.forEachStock(ctx, skus, false, visit)
+}
+
+// forEachStock implements ForEachStock. A strong read is linearizable, and many SKUs share its Raft barrier.
+func (r *stockOps) forEachStock(ctx context.Context, skus []allocator.SKU, strong bool, visit func(*Stock)) error {
 	for part := range slices.Chunk(skus, shardrpc.MaxSKUsPerBucketsRequest) {
 		asOf := r.logTime()
-		all, err := r.readExactCuts(ctx, part)
+		all, err := r.readExactCuts(ctx, part, strong)
 		if err != nil {
 			return err
 		}
@@ -88,7 +93,7 @@ func (r *stockOps) ForEachStock(ctx context.Context, skus []allocator.SKU, visit
 // readExactCuts reads up to shardrpc.MaxSKUsPerBucketsRequest SKUs in one batch. The shards respond at different times,
 // so the batch can count units twice that moved in between. All such SKUs are read again together, because a restock
 // puts many SKUs in transit at the same time.
-func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]shardrpc.SKUReadResult, error) {
+func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU, strong bool) ([]shardrpc.SKUReadResult, error) {
 	ctx, release, err := r.admitSyncOperation(ctx, administrationClass)
 	if err != nil {
 		return nil, err
@@ -98,7 +103,7 @@ func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]s
 	pending := skus
 	for pause := minRereadBackoff; ; pause = min(2*pause, maxRereadBackoff) {
 		var inexact []allocator.SKU
-		for i, cut := range r.dispatcher.ReadLevels(ctx, pending, true) {
+		for i, cut := range r.dispatcher.ReadLevels(ctx, pending, true, strong) {
 			if err := r.requireAllShards(cut); err != nil {
 				return nil, err
 			}
@@ -125,9 +130,9 @@ func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]s
 
 // SKUDocuments returns the API representation of each listed SKU that exists. The available quantity of a bundle is
 // computed from its components.
-func (r *stockOps) SKUDocuments(ctx context.Context, skus []allocator.SKU) ([]api.SKU, error) {
+func (r *stockOps) SKUDocuments(ctx context.Context, skus []allocator.SKU, strong bool) ([]api.SKU, error) {
 	all, bundles := []api.SKU{}, []allocator.SKU(nil)
-	err := r.ForEachStock(ctx, skus, func(s *Stock) {
+	err := r.forEachStock(ctx, skus, strong, func(s *Stock) {
 		all = append(all, s.Document())
 		if s.Anchor.Policy.IsBundle {
 			bundles = append(bundles, s.Anchor.SKU)
@@ -141,6 +146,39 @@ func (r *stockOps) SKUDocuments(ctx context.Context, skus []allocator.SKU) ([]ap
 		all[i].Available += available[allocator.SKU(all[i].SKU)]
 	}
 	return all, err
+}
+
+// ReconcileSKUs performs the stock reconciliation of each listed SKU that exists. The reports of a batch omit the outboxes,
+// so a SKU with units in transit seems unbalanced. A SKU therefore counts as unbalanced only if a complete read agrees.
+func (r *stockOps) ReconcileSKUs(ctx context.Context, skus []allocator.SKU) (api.AuditSummary, error) {
+	summary := api.AuditSummary{Unbalanced: []api.Audit{}}
+	var doubtful []allocator.SKU
+	err := r.forEachStock(ctx, skus, true, func(s *Stock) {
+		if s.Reconcile().Balanced {
+			summary.Balanced++
+		} else {
+			doubtful = append(doubtful, s.Anchor.SKU)
+		}
+	})
+	if err != nil {
+		return summary, err
+	}
+	audits := make([]api.Audit, len(doubtful))
+	err = InParallel(maxParallelShardReads, len(doubtful), func(i int) error {
+		stock, err := r.Stock(ctx, string(doubtful[i]), true)
+		if err == nil {
+			audits[i] = stock.Reconciliation()
+		}
+		return err
+	})
+	for i := range audits {
+		if audits[i].Balanced {
+			summary.Balanced++
+		} else {
+			summary.Unbalanced = append(summary.Unbalanced, audits[i])
+		}
+	}
+	return summary, err
 }
 
 // stockOf builds a Stock from the shards' reports. It returns a *Rejection if no anchor shard knows the SKU.

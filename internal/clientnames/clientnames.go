@@ -65,9 +65,11 @@ var goMethods = map[string][]string{
 }
 
 // notGenerated lists operations that the generated clients omit: the import of whole files, node discovery, the
-// console's sales summary and its check of a change, the stock reconciliation, which is a troubleshooting tool, and the
-// batches that the clients form by themselves.
-var notGenerated = []string{"import_skus", "nodes", "audit", "get_sales_summary", "check_change", "turns_batch", "tokens_batch"}
+// console's sales summary and its check of a change, the stock reconciliation, which is a troubleshooting tool, the
+// batches that the clients form by themselves, and the batch of reads for Stockade's own commands.
+var notGenerated = []string{
+	"import_skus", "nodes", "audit", "audit_skus", "get_sales_summary", "check_change", "turns_batch", "tokens_batch", "reads_batch",
+}
 
 // IsGenerated reports whether the TypeScript, Python and PHP clients offer an operation. They omit cluster
 // administration.

@@ -17,7 +17,7 @@ import (
 
 // outermostTypes are the structs that no other struct of this package contains.
 var outermostTypes = []any{
-	ActionsRequest{}, AdjustRequest{}, Admission{}, Audit{}, AvailabilityList{}, AvailabilityPage{}, AvailabilityRequest{},
+	ActionsRequest{}, AdjustRequest{}, Admission{}, AuditSummary{}, AvailabilityList{}, AvailabilityPage{}, AvailabilityRequest{},
 	BatchAnswer{}, BulkRequest{}, BulkResult{}, Buyer{}, CancelKeyRequest{}, CancelShipmentRequest{}, ChangeRequest{}, ClearedWaitlist{},
 	ConfirmRequest{}, CountsAnswer{}, CountsRequest{}, EraseBuyerRequest{}, ErasedBuyer{}, Event{}, ExchangeRequest{},
 	Explanations{}, ExtendRequest{}, History{}, ImportResult{}, ImportSKU{}, ImportSummary{}, LateReturn{}, Moment{},
@@ -26,6 +26,7 @@ var outermostTypes = []any{
 	ReentryStatus{}, StoredBackup{}, ResetBuyers{}, RestockRequest{}, Restored{}, ReturnRequest{}, ReturnsFor{}, ReturnsForRequest{}, SKUList{}, SKUPage{},
 	SKUVersion{}, SalesPage{}, SalesSummary{}, ShipRequest{}, ShipSKURequest{}, SplitRequest{}, TimeAdvance{}, Tokens{},
 	TurnBatchRequest{}, TurnBatchResponse{}, UndoRequest{}, UpgradeDeadline{}, WaitlistRequest{},
+	ReadsAnswer{}, ReadsRequest{}, ReenterAnswer{}, ReenterErasuresRequest{}, ReenterStockRequest{},
 }
 
 // extremes has one value for each kind of field.

@@ -7,6 +7,8 @@ import "strconv"
 type ReenterRequest struct {
 	// Orders lists the orders to re-enter, from 1 to 1,000.
 	Orders []ReenterOrder `json:"orders"`
+	// InSequence enters the orders one after another, so that pre-orders receive their units in request order.
+	InSequence bool `json:"in_sequence,omitzero"`
 }
 
 // Validate checks that the orders have at most [MaxBatchLines] lines in total.
@@ -40,6 +42,79 @@ func (o *ReenterOrder) Validate() []FieldError {
 		}
 	}
 	return nil
+}
+
+// ReenterStockRequest applies 1 to 1,000 changes after a restore, in any order. Each one succeeds or fails separately.
+// The response is a [ReenterAnswer].
+type ReenterStockRequest struct {
+	// Changes lists the changes, from 1 to 1,000.
+	Changes []ReenterStockChange `json:"changes"`
+}
+
+// StockOp is the operation of a [ReenterStockChange].
+type StockOp string
+
+// These are the values of [StockOp].
+const (
+	StockRestock StockOp = "restock"
+	StockAdjust  StockOp = "adjust"
+	StockPause   StockOp = "pause"
+)
+
+// ReenterStockChange is one change in a [ReenterStockRequest]. A pause has only SKU and Op.
+type ReenterStockChange struct {
+	// SKU is the SKU to change.
+	SKU string `json:"sku"`
+	// Op is the operation to perform.
+	Op StockOp `json:"op"`
+	// IdempotencyKey is the idempotency key of a restock or an adjustment. Keys are scoped to the SKU.
+	IdempotencyKey string `json:"idempotency_key,omitempty"`
+	// Delta is the number of units to add. An adjustment can also remove units, and records an excess as a shortfall.
+	Delta int64 `json:"delta,omitzero"`
+	// Reference is the reference of a restock, or the reason of an adjustment. An adjustment requires it.
+	Reference string `json:"reference,omitempty"`
+	// HappenedAt is the time when the stock changed. The default is now.
+	HappenedAt Time `json:"happened_at,omitzero"`
+}
+
+// Validate checks that the change has the fields of its operation.
+func (c *ReenterStockChange) Validate() []FieldError {
+	switch {
+	case c.Op == StockPause && *c != ReenterStockChange{SKU: c.SKU, Op: c.Op}:
+		return []FieldError{FieldAt("", "must have only sku and op, because it is a pause")}
+	case c.Op == StockPause:
+		return nil
+	case c.IdempotencyKey == "":
+		return []FieldError{FieldAt("/idempotency_key", "is missing")}
+	case c.Op == StockRestock && c.Delta < 1:
+		return []FieldError{FieldAt("/delta", "must be positive for a restock")}
+	case c.Op == StockAdjust && c.Reference == "":
+		return []FieldError{FieldAt("/reference", "is required for an adjustment")}
+	}
+	return nil
+}
+
+// ReenterErasuresRequest erases 1 to 1,000 buyers, one after another. Each erasure succeeds or fails separately. The
+// response is a [ReenterAnswer].
+type ReenterErasuresRequest struct {
+	// Erasures lists the buyers to erase, from 1 to 1,000.
+	Erasures []EraseBuyerRequest `json:"erasures"`
+}
+
+// ReenterAnswer is the response to a [ReenterStockRequest] or a [ReenterErasuresRequest].
+type ReenterAnswer struct {
+	// Results contains one result for each item, in request order.
+	Results []ReenterResult `json:"results"`
+}
+
+// ReenterResult is the result of one stock change or erasure.
+type ReenterResult struct {
+	// Status is the HTTP status that the item would have received as a single request.
+	Status int `json:"status"`
+	// Silent is [ErasedBuyer.Silent] of an erasure.
+	Silent []string `json:"silent,omitempty"`
+	// Problem is the error. It is set on failure.
+	Problem *Problem `json:"problem,omitempty"`
 }
 
 // ReentryStatus reports whether the orders that a restored backup lacks have been re-entered.

@@ -465,6 +465,9 @@ func TestOpenAPIIsServed(t *testing.T) {
 // is required in the schema unless its JSON tag makes it optional.
 func TestOpenAPIHasEveryField(t *testing.T) {
 	for name, v := range map[string]any{
+		"AuditSummary": api.AuditSummary{}, "ReadsRequest": api.ReadsRequest{}, "ReadItem": api.ReadItem{}, "ReadsAnswer": api.ReadsAnswer{},
+		"ReadResult": api.ReadResult{}, "ReenterStockRequest": api.ReenterStockRequest{}, "ReenterStockChange": api.ReenterStockChange{},
+		"ReenterErasuresRequest": api.ReenterErasuresRequest{}, "ReenterAnswer": api.ReenterAnswer{}, "ReenterResult": api.ReenterResult{},
 		"ReenterRequest": api.ReenterRequest{}, "ReenterOrder": api.ReenterOrder{}, "ReentryStatus": api.ReentryStatus{},
 		"StoredBackup": api.StoredBackup{},
 		"RecentCounts": api.RecentCounts{}, "CountDifference": api.CountDifference{}, "CountDifferences": api.CountDifferences{},
@@ -565,6 +568,10 @@ var validRequests = []struct{ method, path, body string }{
 	{"GET", "/v1/sales/summary", ""},
 	{"GET", "/console/draws", ""},
 	{"GET", "/console/group?limit_group=trail", ""},
+	{"POST", "/v1/cluster/reenter/stock", `{"changes":[{"sku":"demo","idempotency_key":"k","op":"restock","delta":1}]}`},
+	{"POST", "/v1/cluster/reenter/erasures", `{"erasures":[{"buyer_id":"nobody"}]}`},
+	{"POST", "/v1/reads/batch", `{"reads":[{"sku":"demo"}]}`},
+	{"POST", "/v1/stock/audit", `{"skus":["demo"]}`},
 	{"POST", "/v1/stock", `{"skus":["demo"]}`},
 	{"GET", "/v1/nodes", ""},
 	{"GET", "/v1/events", ""},

@@ -74,7 +74,7 @@ func (c *call) readSalesPage(timeRange history.Period, after string, limit int) 
 		names[i] = allocator.SKU(sales[i].SKU)
 	}
 	names = slices.DeleteFunc(names, func(sku allocator.SKU) bool { return !allocator.ValidSKU(sku) })
-	current, err := c.Router.SKUDocuments(c.ctx, names)
+	current, err := c.Router.SKUDocuments(c.ctx, names, false)
 	if err != nil {
 		return nil, page, err
 	}

@@ -63,8 +63,17 @@ func getSKUs(c *call, body *api.AvailabilityRequest) error {
 	if err != nil {
 		return err
 	}
-	all, err := c.Router.SKUDocuments(c.ctx, names)
+	all, err := c.Router.SKUDocuments(c.ctx, names, c.wantsStrongConsistency())
 	return c.writeJSONOrFail(api.SKUList{Data: all}, err)
+}
+
+// reconcileSKUs handles POST /v1/stock/audit.
+func reconcileSKUs(c *call, body *api.AvailabilityRequest) error {
+	names, err := c.authorizeSKUs(body.SKUs)
+	if err != nil {
+		return err
+	}
+	return c.writeJSONOrFail(c.Router.ReconcileSKUs(c.ctx, names))
 }
 
 // listBusiestSKUs responds with the SKUs that have the highest request rates. The list has only one page.

@@ -325,7 +325,7 @@ func findReservations(c *call) error {
 		BuyerID:      c.query.Get("buyer"),
 		Key:          c.query.Get("key"),
 		Reference:    c.query.Get("reference"),
-		IncludeSold:  true,
+		IncludeSold:  !c.boolParam("open"),
 		Cursor:       c.query.Get("cursor"),
 		Limit:        c.pageSize(),
 		SKU:          c.query.Get("sku"),
@@ -333,8 +333,12 @@ func findReservations(c *call) error {
 		IncludeEnded: c.boolParam("ended"),
 		MatchMode:    matchModesByName[c.query.Get("spelling")],
 	}
-	if query.BuyerID+query.Key+query.Reference+query.SKU == "" && query.Preorders == 0 {
-		c.addParamError("buyer", "is missing: at least one of buyer, key, reference, sku, and preorders is required")
+	if query.BuyerID+query.Key+query.Reference+query.SKU == "" && query.Preorders == 0 && query.IncludeSold {
+		c.addParamError("buyer", "is missing: at least one of buyer, key, reference, sku, preorders, and open is required")
+		return c.validationError()
+	}
+	if !query.IncludeSold && query.IncludeEnded {
+		c.addParamError("open", "cannot be combined with ended")
 		return c.validationError()
 	}
 	return c.writeReservationPage(c.Router.SearchReservations(c.ctx, query))

@@ -60,10 +60,10 @@ func (d *Dispatcher) ReadBuckets(ctx context.Context, sku allocator.SKU, strong 
 // ReadLevels is like ReadBuckets for up to MaxSKUsPerBucketsRequest SKUs, and returns one result per SKU. The reports
 // have the available, reserved, committed and in-transit units, and optionally the metadata. They may omit the fields
 // that only a stock reconciliation needs. Frequent reads use ReadCuts instead, which is several times cheaper.
-func (d *Dispatcher) ReadLevels(ctx context.Context, skus []allocator.SKU, withMetadata bool) []SKUReadResult {
+func (d *Dispatcher) ReadLevels(ctx context.Context, skus []allocator.SKU, withMetadata, strong bool) []SKUReadResult {
 	g := &bucketRead{
 		d:         d,
-		request:   BucketsRequest{SKU: skus[0], ExtraSKUs: skus[1:], WithMetadata: withMetadata},
+		request:   BucketsRequest{SKU: skus[0], ExtraSKUs: skus[1:], WithMetadata: withMetadata, Strong: strong},
 		responses: make([]BucketResponse, d.dir.ActiveShards()),
 	}
 	all := make([]SKUReadResult, len(skus))

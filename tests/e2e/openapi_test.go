@@ -175,6 +175,15 @@ func (c *openAPIChecker) checkBulkChanges() {
 	c.expect(200, "", "POST /v1/cluster/stop-sales", "", "")
 	c.expect(200, "", "POST /v1/cluster/reenter", "", `{"orders":[{"idempotency_key":"lost","lines":[{"sku":"no-such-sku","quantity":1}]}]}`)
 	c.expect(400, "invalid-request", "POST /v1/cluster/reenter", "", `{"orders":[]}`)
+	for route, body := range map[string]string{
+		"POST /v1/stock/audit":              `{"skus":["imported-1"]}`,
+		"POST /v1/reads/batch":              `{"reads":[{"sku":"imported-1"},{"sku":"no-such-sku"}]}`,
+		"POST /v1/cluster/reenter/stock":    `{"changes":[{"sku":"no-such-sku","idempotency_key":"lost","op":"restock","delta":1}]}`,
+		"POST /v1/cluster/reenter/erasures": `{"erasures":[{"buyer_id":"nobody"}]}`,
+	} {
+		c.expect(200, "", route, "", body)
+		c.expect(400, "invalid-request", route, "", `{}`)
+	}
 	const setReentryStatus = "PUT /v1/cluster/reenter/status"
 	c.expect(204, "", setReentryStatus, "", `{"complete":false}`)
 	c.expect(409, "missing-orders", "POST /v1/cluster/resume-sales", "", "")

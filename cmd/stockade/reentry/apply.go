@@ -12,7 +12,6 @@ import (
 	"stockade/allocator"
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/reentry/missing"
-	"stockade/internal/concurrent"
 	"stockade/router"
 	"stockade/router/api"
 )
@@ -160,10 +159,13 @@ func (r *run) changeStock(ctx context.Context, step string, isSelected func(unit
 	changes := slices.DeleteFunc(slices.Clone(r.StockChanges), func(c missing.StockChange) bool { return !isSelected(c.Units) })
 	rejections := make([]*api.Problem, len(changes))
 	r.progress.Start(step, len(changes))
-	err := concurrent.ForEach(ctx, admin.MaxConcurrentRequests, len(changes), func(ctx context.Context, i int) (err error) {
-		defer r.progress.Add(1)
-		rejections[i], err = send(ctx, r.cluster, stockChangeRequest(&changes[i]), new(api.SKUVersion))
-		return err
+	items := make([]api.ReenterStockChange, len(changes))
+	for i := range changes {
+		items[i] = stockChangeItem(&changes[i])
+	}
+	err := stockRoute.sendAll(ctx, r.cluster, items, func(i int, result *itemResult) {
+		r.progress.Add(1)
+		rejections[i] = result.Problem
 	})
 	for i, c := range changes {
 		if rejections[i] == nil {
@@ -177,13 +179,15 @@ func (r *run) changeStock(ctx context.Context, step string, isSelected func(unit
 	return err
 }
 
-func stockChangeRequest(c *missing.StockChange) admin.Request {
-	key := keyPrefix + c.ID
-	if c.Kind == missing.KindRestock {
-		return post(skuPath(c.SKU, "/restock"), key, api.RestockRequest{Quantity: c.Units, Reference: c.Reference, HappenedAt: movementTime(c.At)})
+func stockChangeItem(c *missing.StockChange) api.ReenterStockChange {
+	item := api.ReenterStockChange{
+		SKU: c.SKU, Op: api.StockRestock, IdempotencyKey: keyPrefix + c.ID, Delta: c.Units, Reference: c.Reference, HappenedAt: movementTime(c.At),
 	}
-	reason := cmp.Or(c.Reference, "Re-entered after a restore")
-	return post(skuPath(c.SKU, "/adjust"), key, api.AdjustRequest{Delta: c.Units, Reason: reason, AllowNegative: true, HappenedAt: movementTime(c.At)})
+	if c.Kind != missing.KindRestock {
+		item.Op = api.StockAdjust
+		item.Reference = cmp.Or(c.Reference, "Re-entered after a restore")
+	}
+	return item
 }
 
 // movementTime returns the time with which a movement is re-entered. An exported movement can have a time that is too early for
@@ -195,53 +199,65 @@ func movementTime(original api.Time) api.Time {
 	return max(original, router.EarliestMovementTime)
 }
 
-// eraseBuyers repeats the erasures one at a time, because each of them scans all shards.
+// eraseBuyers repeats the erasures. It cancels the open reservations of their buyers if necessary. Those reservations had
+// ended in the old cluster, which would otherwise have rejected the erasure.
 func (r *run) eraseBuyers(ctx context.Context) error {
 	r.progress.Start("Repeating the erasures", len(r.Erasures))
+	var buyers []string
 	for _, erasure := range r.Erasures {
-		rejection, err := r.eraseBuyer(ctx, erasure.BuyerID)
-		switch {
-		case err != nil:
+		buyers = append(buyers, erasure.BuyerID)
+	}
+	rejections := make(map[string]*api.Problem)
+	if err := r.sendErasures(ctx, buyers, rejections); err != nil {
+		return err
+	}
+	hasReservations := func(buyer string) bool {
+		return rejections[buyer] != nil && rejections[buyer].Code == codeBuyerHasReservations
+	}
+	if blocked := slices.DeleteFunc(buyers, func(buyer string) bool { return !hasReservations(buyer) }); len(blocked) > 0 {
+		if err := r.cancelOpenReservationsOf(ctx, hasReservations); err != nil {
 			return err
-		case rejection != nil:
+		}
+		if err := r.sendErasures(ctx, blocked, rejections); err != nil {
+			return err
+		}
+	}
+	for _, erasure := range r.Erasures {
+		if rejection := rejections[erasure.BuyerID]; rejection != nil {
 			r.addRejection(missing.Listed{Origin: erasure.Origin, Kind: kindErasure, Description: "Cannot erase the buyer"}, rejection)
-		default:
+		} else {
 			r.report.Erasures++
 		}
-		r.progress.Add(1)
 	}
 	return nil
 }
 
-// eraseBuyer erases a buyer. It cancels the buyer's open reservations if necessary. They had ended in the old cluster,
-// which would otherwise have rejected the erasure.
-func (r *run) eraseBuyer(ctx context.Context, buyer string) (*api.Problem, error) {
-	request := post("/v1/buyers/erase", "", api.EraseBuyerRequest{BuyerID: buyer})
-	var erased api.ErasedBuyer
-	rejection, err := send(ctx, r.cluster, request, &erased)
-	if rejection != nil && rejection.Code == codeBuyerHasReservations {
-		if err := r.cancelOpenReservationsOf(ctx, buyer); err != nil {
-			return nil, err
+// sendErasures makes one attempt for each buyer, and stores its rejection or nil.
+func (r *run) sendErasures(ctx context.Context, buyers []string, rejections map[string]*api.Problem) error {
+	items := make([]api.EraseBuyerRequest, len(buyers))
+	for i, buyer := range buyers {
+		items[i].BuyerID = buyer
+	}
+	return erasuresRoute.sendAll(ctx, r.cluster, items, func(i int, result *itemResult) { // The route is serial.
+		if rejections[buyers[i]] == nil { // A retry does not count again.
+			r.progress.Add(1)
 		}
-		rejection, err = send(ctx, r.cluster, request, &erased)
-	}
-	if len(erased.Silent) > 0 {
-		detail := "The audit logs of these nodes may still contain the ID, because they did not respond: " + strings.Join(erased.Silent, ", ")
-		return &api.Problem{Detail: detail}, nil
-	}
-	return rejection, err
+		rejections[buyers[i]] = result.Problem
+		if len(result.Silent) > 0 {
+			detail := "The audit logs of these nodes may still contain the ID, because they did not respond: " + strings.Join(result.Silent, ", ")
+			rejections[buyers[i]] = &api.Problem{Detail: detail}
+		}
+	})
 }
 
-func (r *run) cancelOpenReservationsOf(ctx context.Context, buyer string) error {
-	all, err := listReservations(ctx, r.cluster, "/v1/reservations", buyer)
+func (r *run) cancelOpenReservationsOf(ctx context.Context, isSelected func(buyer string) bool) error {
+	open, err := listOpenReservations(ctx, r.cluster, func(open *api.Reservation) bool { return isSelected(open.BuyerID) })
 	if err != nil {
 		return err
 	}
-	var ids []string
-	for i := range all {
-		if all[i].Status != api.StatusConfirmed {
-			ids = append(ids, all[i].ID)
-		}
+	ids := make([]string, len(open))
+	for i := range open {
+		ids[i] = open[i].ID
 	}
 	return r.cancelUnpaid(ctx, ids)
 }
@@ -253,7 +269,7 @@ func (r *run) cancelUnpaid(ctx context.Context, ids []string) error {
 		actions[i] = api.Action{Op: api.ActionCancel, ID: id}
 	}
 	isCanceled := make([]bool, len(ids))
-	err := actionsRoute.sendAll(ctx, r.cluster, actions, func(i int, result *api.BatchResult) {
+	err := actionsRoute.sendAll(ctx, r.cluster, actions, func(i int, result *itemResult) {
 		isCanceled[i] = result.Problem == nil
 	})
 	for i, id := range ids {

@@ -400,18 +400,18 @@ func TestResumedSalesFailRun(t *testing.T) {
 
 func TestStockChangesKeepKindAndReference(t *testing.T) {
 	for _, c := range []struct {
-		kind                missing.Kind
-		reference           string
-		wantPath, wantField string
+		kind          missing.Kind
+		reference     string
+		wantOp        api.StockOp
+		wantReference string
 	}{
-		{missing.KindRestock, "delivery-7", "/v1/skus/tee/restock", `"reference":"delivery-7"`},
-		{missing.KindAdjust, "found", "/v1/skus/tee/adjust", `"reason":"found"`},
-		{missing.KindAdjust, "", "/v1/skus/tee/adjust", `"reason":"Re-entered after a restore"`},
+		{missing.KindRestock, "delivery-7", api.StockRestock, "delivery-7"},
+		{missing.KindAdjust, "found", api.StockAdjust, "found"},
+		{missing.KindAdjust, "", api.StockAdjust, "Re-entered after a restore"},
 	} {
-		request := stockChangeRequest(&missing.StockChange{Kind: c.kind, SKU: "tee", Units: 1, Reference: c.reference})
-		body, err := json.Marshal(request.Body)
-		if err != nil || request.Path != c.wantPath || !strings.Contains(string(body), c.wantField) {
-			t.Errorf("the request sends %s to %s (%v), want %s to %s", body, request.Path, err, c.wantField, c.wantPath)
+		item := stockChangeItem(&missing.StockChange{Kind: c.kind, SKU: "tee", Units: 1, Reference: c.reference})
+		if item.Op != c.wantOp || item.Reference != c.wantReference {
+			t.Errorf("the item is %+v, want the operation %s and the reference %q", item, c.wantOp, c.wantReference)
 		}
 	}
 }
@@ -421,7 +421,8 @@ func TestRejectionNamesItsFields(t *testing.T) {
 	s.stockChange(missing.KindRestock, "tee", 1)
 	s.Listed = []missing.Listed{{Origin: missing.Origin{File: "another", Line: 9}, Description: "A count"}}
 	fields := []api.FieldError{api.FieldAt("", "Invalid."), api.FieldAt("/quantity", "is too large")}
-	s.respondFirst("/v1/skus/tee/restock", &api.Problem{Status: http.StatusBadRequest, Detail: "Invalid.", Errors: fields})
+	invalid := &api.Problem{Status: http.StatusBadRequest, Detail: "Invalid.", Errors: fields}
+	s.respondFirst(stockRoute.path, api.ReenterAnswer{Results: []api.ReenterResult{{Problem: invalid}}})
 	report, _ := s.mustApply(t)
 	expectLines(t, "the problems", describeProblems(report),
 		"another:9: A count",
@@ -430,14 +431,14 @@ func TestRejectionNamesItsFields(t *testing.T) {
 }
 
 func TestIncompleteErasureIsUnresolved(t *testing.T) {
-	for want, response := range map[string]any{
-		"rejected": conflict("rejected"),
-		"The audit logs of these nodes may still contain the ID, because they did not respond: b": api.ErasedBuyer{Silent: []string{"b"}},
+	for want, result := range map[string]api.ReenterResult{
+		"rejected": {Problem: conflict("rejected")},
+		"The audit logs of these nodes may still contain the ID, because they did not respond: b": {Silent: []string{"b"}},
 	} {
 		s := newScenario(nil)
 		s.add("open", "eve", api.StatusWaiting)
 		s.Erasures = []missing.Erasure{{Origin: s.origin(), BuyerID: "eve"}}
-		s.respondFirst("/v1/buyers/erase", response)
+		s.respondFirst(erasuresRoute.path, api.ReenterAnswer{Results: []api.ReenterResult{result}})
 		report, _ := s.mustApply(t)
 		expectLines(t, "the problems", describeProblems(report), "events:1: Cannot erase the buyer: "+want)
 		if report.Erasures != 0 || len(report.Canceled) != 0 {
@@ -458,17 +459,15 @@ func TestMovementsAreSentWithTheirTime(t *testing.T) {
 	sent := make(map[string]api.Time)
 	s.intercept = func(r admin.Request, apply func() ([]byte, error)) ([]byte, error) {
 		switch body := r.Body.(type) {
-		case api.RestockRequest:
-			sent["restock"] = body.HappenedAt
-		case api.AdjustRequest:
-			sent["adjust"] = body.HappenedAt
+		case api.ReenterStockRequest:
+			sent[string(body.Changes[0].Op)] = body.Changes[0].HappenedAt
 		case api.ActionsRequest:
 			sent[fmt.Sprint(body.Actions[0].Op, " ", body.Actions[0].From)] = body.Actions[0].HappenedAt
 		}
 		return apply()
 	}
 	s.mustApply(t)
-	want := map[string]api.Time{"restock": start, "adjust": start + 2, "ship ": start + 3, "return shipped": start + 4, "return unshipped": 0}
+	want := map[string]api.Time{"restock": start, "adjust": start + 2, "ship ": start + 3, "return shipped": start + 4, "return unshipped": 0, "pause": 0}
 	if !reflect.DeepEqual(sent, want) {
 		t.Errorf("the requests have the times %v, want %v", sent, want)
 	}

@@ -167,53 +167,58 @@ func (c *fakeCluster) respondFirst(path string, responses ...any) {
 func (c *fakeCluster) serve(r admin.Request) (any, *api.Problem) {
 	switch body := r.Body.(type) {
 	case api.ActionsRequest:
-		return serveBatch(body.Actions, c.act), nil
+		return serveBatch(body.Actions, false, c.act), nil
 	case api.ReenterRequest:
-		return serveBatch(body.Orders, c.reenter), nil
+		return serveBatch(body.Orders, body.InSequence, c.reenter), nil
+	case api.ReenterStockRequest:
+		return serveBatch(body.Changes, false, c.changeStock), nil
+	case api.ReenterErasuresRequest:
+		return serveBatch(body.Erasures, true, c.erase), nil
+	case api.ReadsRequest:
+		return c.readReservations(body.Reads), nil
+	case api.AvailabilityRequest:
+		return c.readSKUs(body.SKUs), nil
 	case api.ReentryStatus:
 		c.status.SalesStopped.AwaitsReentry = !body.Complete
 		c.status.SalesStopped.HasReentryGap = !body.Complete && (body.HasGap || c.status.SalesStopped.HasReentryGap)
 		return nil, nil
-	case api.EraseBuyerRequest:
-		return api.ErasedBuyer{}, c.erase(body.BuyerID)
 	}
-	path := strings.Split(strings.TrimPrefix(r.Path, "/v1/"), "/")
-	switch {
-	case r.Path == "/v1/cluster":
+	if r.Path == "/v1/cluster" {
 		return c.status, nil
-	case r.Path == "/v1/reservations":
-		return c.listOpen(func(open *fakeReservation) bool { return open.buyer == r.Query["buyer"] }), nil
-	case path[0] == "reservations" && c.find(path[1]) == nil:
-		return nil, conflict("reservation-not-found")
-	case path[0] == "reservations":
-		return c.find(path[1]).document(), nil
-	case c.skus[path[1]] == nil:
-		return nil, conflict("sku-not-found")
-	case len(path) == 2:
-		return c.stock(path[1]), nil
 	}
-	return c.serveSKUOperation(c.skus[path[1]], path[2], r)
+	return c.listOpen(func(*fakeReservation) bool { return true }), nil
 }
 
-func (c *fakeCluster) serveSKUOperation(sku *api.SKU, operation string, r admin.Request) (any, *api.Problem) {
-	switch operation {
-	case "reservations":
-		return c.listOpen(func(open *fakeReservation) bool { return open.unshipped[sku.SKU] > 0 }), nil
-	case "pause":
-		sku.Paused = true
-		return sku, nil
-	}
-	_, problem := c.once(r.Header["Idempotency-Key"], r.Body, func() (string, *api.Problem) {
-		if adjust, ok := r.Body.(api.AdjustRequest); !ok {
-			sku.OnHand += r.Body.(api.RestockRequest).Quantity
-		} else if adjust.AllowNegative || c.stock(sku.SKU).Available+adjust.Delta >= 0 {
-			sku.OnHand += adjust.Delta
-		} else {
-			return "", conflict("below-reserved")
+func (c *fakeCluster) readSKUs(skus []string) (list api.SKUList) {
+	for _, sku := range skus {
+		if c.skus[sku] != nil {
+			list.Data = append(list.Data, c.stock(sku))
 		}
+	}
+	return list
+}
+
+func (c *fakeCluster) readReservations(reads []api.ReadItem) (response api.ReadsAnswer) {
+	for _, read := range reads {
+		result := api.ReadResult{Problem: conflict("reservation-not-found")}
+		if r := c.find(read.ID); r != nil {
+			result = api.ReadResult{Reservation: new(r.document())}
+		}
+		response.Results = append(response.Results, result)
+	}
+	return response
+}
+
+func (c *fakeCluster) changeStock(change *api.ReenterStockChange) (string, *api.Problem) {
+	sku := c.skus[change.SKU]
+	if sku == nil {
+		return "", conflict("sku-not-found")
+	}
+	return c.once(change.IdempotencyKey, *change, func() (string, *api.Problem) {
+		sku.OnHand += change.Delta
+		sku.Paused = sku.Paused || change.Op == api.StockPause
 		return "", nil
 	})
-	return sku, problem
 }
 
 func (c *fakeCluster) listOpen(matches func(*fakeReservation) bool) (page api.ReservationPage) {
@@ -225,9 +230,13 @@ func (c *fakeCluster) listOpen(matches func(*fakeReservation) bool) (page api.Re
 	return page
 }
 
-func serveBatch[Item any](items []Item, apply func(*Item) (string, *api.Problem)) api.BatchAnswer {
+func serveBatch[Item any](items []Item, inSequence bool, apply func(*Item) (string, *api.Problem)) api.BatchAnswer {
 	results := make([]api.BatchResult, len(items))
-	for i := range slices.Backward(items) {
+	all := slices.Backward(items)
+	if inSequence {
+		all = slices.All(items)
+	}
+	for i := range all {
 		id, problem := apply(&items[i])
 		results[i].Problem = problem
 		if problem == nil {
@@ -313,16 +322,17 @@ func (c *fakeCluster) move(r *fakeReservation, a *api.Action) *api.Problem {
 	return nil
 }
 
-func (c *fakeCluster) erase(buyer string) *api.Problem {
+func (c *fakeCluster) erase(erasure *api.EraseBuyerRequest) (string, *api.Problem) {
+	buyer := erasure.BuyerID
 	if len(c.listOpen(func(open *fakeReservation) bool { return open.buyer == buyer }).Data) > 0 {
-		return conflict("buyer-has-reservations")
+		return "", conflict("buyer-has-reservations")
 	}
 	for _, r := range c.reservations {
 		if r.buyer == buyer {
 			r.buyer = ""
 		}
 	}
-	return nil
+	return "", nil
 }
 
 var errConnectionBroke = errors.New("the connection broke")

@@ -4,13 +4,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/http"
-	"net/url"
 	"slices"
 
-	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/reentry/missing"
-	"stockade/internal/concurrent"
 	"stockade/router/api"
 )
 
@@ -115,7 +111,7 @@ func (r *run) confirmOriginals(ctx context.Context) error {
 		actions[i] = api.Action{Op: api.ActionConfirm, ID: o.ID, Lines: o.lines(soldUnits)}
 	}
 	r.progress.Start("Confirming the open reservations", len(orders))
-	return actionsRoute.sendAll(ctx, r.cluster, actions, func(i int, result *api.BatchResult) {
+	return actionsRoute.sendAll(ctx, r.cluster, actions, func(i int, result *itemResult) {
 		r.progress.Add(1)
 		if result.Problem == nil {
 			orders[i].newID = orders[i].ID
@@ -131,7 +127,7 @@ func (r *run) cancelOriginals(ctx context.Context) error {
 		actions[i] = api.Action{Op: api.ActionCancel, ID: o.ID}
 	}
 	r.progress.Start("Canceling the outdated reservations", len(orders))
-	return actionsRoute.sendAll(ctx, r.cluster, actions, func(i int, result *api.BatchResult) {
+	return actionsRoute.sendAll(ctx, r.cluster, actions, func(i int, result *itemResult) {
 		r.progress.Add(1)
 		switch o := orders[i]; {
 		case result.Problem == nil, result.Problem.Code == codeReservationNotFound:
@@ -147,21 +143,18 @@ func (r *run) cancelOriginals(ctx context.Context) error {
 func (r *run) checkEarlierOrders(ctx context.Context) error {
 	orders := selectOrders(r.orders, func(o *order) bool { return o.needsCheck })
 	r.progress.Start("Checking the orders of an earlier run", len(orders))
-	return concurrent.ForEach(ctx, admin.MaxConcurrentRequests, len(orders), func(ctx context.Context, i int) error {
-		defer r.progress.Add(1)
-		o := orders[i]
-		var existing api.Reservation
-		request := admin.Request{Method: http.MethodGet, Path: "/v1/reservations/" + url.PathEscape(o.newID)}
-		rejection, err := send(ctx, r.cluster, request, &existing)
-		switch {
-		case err != nil:
-			return err
-		case rejection != nil:
-			o.reject("read", rejection)
-		case !o.hasSameUnitsAs(&existing):
+	reads := make([]api.ReadItem, len(orders))
+	for i, o := range orders {
+		reads[i].ID = o.newID
+	}
+	return readsRoute.sendAll(ctx, r.cluster, reads, func(i int, result *itemResult) {
+		r.progress.Add(1)
+		switch o := orders[i]; {
+		case result.Problem != nil:
+			o.reject("read", result.Problem)
+		case !o.hasSameUnitsAs(result.Reservation):
 			o.reject("re-enter", &api.Problem{Detail: "It already exists as " + o.newID + ", but with other lines."})
 		}
-		return nil
 	})
 }
 
@@ -179,7 +172,7 @@ func (o *order) hasSameUnitsAs(existing *api.Reservation) bool {
 func (r *run) updateExistingOrders(ctx context.Context) error {
 	orders := selectOrders(r.orders, (*order).exists)
 	r.progress.Start("Updating the existing orders", len(orders))
-	for part := range slices.Chunk(orders, ordersPerRound) {
+	for part := range slices.Chunk(orders, ordersPerPart) {
 		if err := r.shipAndReturn(ctx, part); err != nil {
 			return err
 		}
@@ -228,7 +221,7 @@ func (r *run) shipAndReturn(ctx context.Context, orders []*order) error {
 				})
 			}
 		}
-		err := actionsRoute.sendAll(ctx, r.cluster, actions, func(i int, result *api.BatchResult) {
+		err := actionsRoute.sendAll(ctx, r.cluster, actions, func(i int, result *itemResult) {
 			if result.Problem != nil {
 				moved[i].reject(m.attempt, explainKeyReuse(result.Problem))
 			}

@@ -1,6 +1,7 @@
 package reentry
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -8,7 +9,6 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/reentry/missing"
-	"stockade/internal/concurrent"
 	"stockade/internal/wording"
 	"stockade/router/api"
 )
@@ -35,31 +35,30 @@ type skuEvidence struct {
 func (r *run) pauseDoubtfulSKUs(ctx context.Context) error {
 	evidence := r.collectEvidence()
 	skus := slices.Sorted(maps.Keys(evidence))
-	paused := make([]*PausedSKU, len(skus))
 	r.progress.Start("Comparing the stock with the source", len(skus))
-	err := concurrent.ForEach(ctx, admin.MaxConcurrentRequests, len(skus), func(ctx context.Context, i int) error {
-		defer r.progress.Add(1)
-		stock, err := readSKU(ctx, r.cluster, skus[i])
-		if err != nil || stock == nil { // A SKU that does not exist sells nothing.
-			return err
+	stocks, err := readSKUs(ctx, r.cluster, skus)
+	if err != nil {
+		return err
+	}
+	r.progress.Add(len(skus))
+	var pauses []api.ReenterStockChange
+	for _, sku := range skus {
+		stock, e := stocks[sku], evidence[sku]
+		if stock == nil { // A SKU that does not exist sells nothing.
+			continue
 		}
-		e := evidence[skus[i]]
 		reasons := e.reasonsToPause(stock)
 		if len(reasons) == 0 {
-			return nil
+			continue
 		}
-		paused[i] = &PausedSKU{SKU: skus[i], Reasons: reasons, OnHand: stock.OnHand, WasPaused: r.PausedSKUs[skus[i]]}
+		paused := PausedSKU{SKU: sku, Reasons: reasons, OnHand: stock.OnHand, WasPaused: r.PausedSKUs[sku]}
 		if e.total != nil {
-			paused[i].SourceOnHand = &e.total.OnHand
+			paused.SourceOnHand = &e.total.OnHand
 		}
-		return r.pause(ctx, skus[i])
-	})
-	for _, sku := range paused {
-		if sku != nil {
-			r.report.Paused = append(r.report.Paused, *sku)
-		}
+		r.report.Paused = append(r.report.Paused, paused)
+		pauses = append(pauses, api.ReenterStockChange{SKU: sku, Op: api.StockPause})
 	}
-	return err
+	return r.pause(ctx, pauses)
 }
 
 func (r *run) collectEvidence() map[string]*skuEvidence {
@@ -111,14 +110,13 @@ func (e *skuEvidence) reasonsToPause(stock *api.SKU) (reasons []string) {
 	return reasons
 }
 
-// pause pauses a SKU in all shards. A pending shard could sell the SKU if it learned first that sales have resumed.
-func (r *run) pause(ctx context.Context, sku string) error {
-	return retry(ctx, func() error {
-		var paused api.SKUVersion
-		err := sendOnce(ctx, r.cluster, post(skuPath(sku, "/pause"), "", nil), &paused)
-		if err == nil && len(paused.PendingShards) > 0 {
-			return fmt.Errorf("%w: the pause of %q has not reached %s", errUnavailable, sku, api.ShardList(paused.PendingShards))
+// pause pauses SKUs in all shards. A rejection ends the run, because the SKU could be sold.
+func (r *run) pause(ctx context.Context, pauses []api.ReenterStockChange) error {
+	errs := make([]error, len(pauses))
+	err := stockRoute.sendAll(ctx, r.cluster, pauses, func(i int, result *itemResult) {
+		if result.Problem != nil {
+			errs[i] = fmt.Errorf("cannot pause %q: %w", pauses[i].SKU, &admin.Problem{Problem: *result.Problem})
 		}
-		return err
 	})
+	return cmp.Or(err, cmp.Or(errs...))
 }

@@ -1,6 +1,7 @@
 package reentry
 
 import (
+	"net/http"
 	"testing"
 
 	"stockade/cmd/stockade/reentry/missing"
@@ -61,7 +62,8 @@ func TestPauseWaitsForAllShards(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		s := newScenario(map[string]int64{"tee": 2})
 		s.total("tee", 1)
-		s.respondFirst("/v1/skus/tee/pause", api.Effect{PendingShards: []int{1}})
+		pending := &api.Problem{Status: http.StatusGatewayTimeout, Retryable: true, Kind: api.KindUnknown}
+		s.respondFirst(stockRoute.path, api.ReenterAnswer{Results: []api.ReenterResult{{Problem: pending}}})
 		s.mustApply(t)
 		expectLines(t, "the cluster", s.describe(), "tee: 2 on hand, paused=true")
 	})

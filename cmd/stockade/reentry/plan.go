@@ -12,7 +12,6 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/reentry/missing"
-	"stockade/internal/concurrent"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
@@ -44,7 +43,7 @@ type Plan struct {
 	hadGap           bool            // The cluster's api.Sales.HasReentryGap before the run.
 	hasSafeReentry   bool            // The cluster has format.SafeReentry.
 	hasSeveralShards bool            // Several shards are active.
-	allowsBackorders map[string]bool // It has the SKUs of the missing orders that have a backorder limit.
+	allowsBackorders map[string]bool // It is true for the SKUs of the missing orders that have a backorder limit.
 }
 
 // NewPlan checks that the changes can be applied to a cluster. now is the cluster's current time.
@@ -119,39 +118,34 @@ func (p *Plan) inspectSKUs(ctx context.Context) error {
 	for i := range p.Listed {
 		isPaid[p.Listed[i].OrderID] = true // An order that cannot be re-entered was paid too.
 	}
-	skus := slices.Sorted(maps.Keys(needed))
-	open := make([][]api.Reservation, len(skus))
-	hasBackorderLimit := make([]bool, len(skus))
-	p.progress.Start("Checking the stock", len(skus))
-	err := concurrent.ForEach(ctx, admin.MaxConcurrentRequests, len(skus), func(ctx context.Context, i int) error {
-		defer p.progress.Add(1)
-		stock, err := readSKU(ctx, p.cluster, skus[i])
-		if err != nil || stock == nil {
-			return err
-		}
-		hasBackorderLimit[i] = stock.BackorderLimit > 0
-		if stock.Reserved == 0 || stock.Available >= needed[skus[i]] {
-			return nil
-		}
-		open[i], err = listReservations(ctx, p.cluster, skuPath(skus[i], "/reservations"), "")
+	p.progress.Start("Checking the stock", len(needed))
+	stocks, err := readSKUs(ctx, p.cluster, slices.Sorted(maps.Keys(needed)))
+	if err != nil {
 		return err
-	})
-	p.unpaidBySKU = make(map[string][]int)
+	}
+	p.progress.Add(len(needed))
 	p.allowsBackorders = make(map[string]bool)
-	indexByID := make(map[string]int)
-	for i, sku := range skus {
-		if hasBackorderLimit[i] {
-			p.allowsBackorders[sku] = true
+	mayLackUnits := make(map[string]bool)
+	for sku, stock := range stocks {
+		p.allowsBackorders[sku] = stock.BackorderLimit > 0
+		if stock.Reserved != 0 && stock.Available < needed[sku] {
+			mayLackUnits[sku] = true
 		}
-		for _, r := range p.sortForCancellation(open[i]) {
-			if r.Status != api.StatusReserved || isPaid[r.ID] {
-				continue
+	}
+	if len(mayLackUnits) == 0 {
+		return nil
+	}
+	unpaid, err := listOpenReservations(ctx, p.cluster, func(r *api.Reservation) bool {
+		hasNeededUnits := slices.ContainsFunc(r.Lines, func(l api.Line) bool { return mayLackUnits[l.SKU] })
+		return hasNeededUnits && r.Status == api.StatusReserved && !isPaid[r.ID]
+	})
+	p.Unpaid = p.sortForCancellation(unpaid)
+	p.unpaidBySKU = make(map[string][]int)
+	for i := range p.Unpaid {
+		for _, l := range p.Unpaid[i].Lines {
+			if mayLackUnits[l.SKU] {
+				p.unpaidBySKU[l.SKU] = append(p.unpaidBySKU[l.SKU], i)
 			}
-			if _, isListed := indexByID[r.ID]; !isListed {
-				indexByID[r.ID] = len(p.Unpaid)
-				p.Unpaid = append(p.Unpaid, r)
-			}
-			p.unpaidBySKU[sku] = append(p.unpaidBySKU[sku], indexByID[r.ID])
 		}
 	}
 	return err
@@ -168,31 +162,4 @@ func (p *Plan) sortForCancellation(reservations []api.Reservation) []api.Reserva
 		}
 	}
 	return append(valid, ended...)
-}
-
-// readSKU returns the current state of a SKU, or nil if the SKU does not exist.
-func readSKU(ctx context.Context, cluster API, sku string) (*api.SKU, error) {
-	request := admin.Request{Method: http.MethodGet, Path: skuPath(sku, ""), Query: map[string]string{"consistency": "strong"}}
-	stock := new(api.SKU)
-	if rejection, err := send(ctx, cluster, request, stock); rejection != nil || err != nil {
-		return nil, err
-	}
-	return stock, nil
-}
-
-// listReservations reads all pages of a list of reservations. The buyer can be empty.
-func listReservations(ctx context.Context, cluster API, path, buyer string) (all []api.Reservation, err error) {
-	for cursor := new(""); cursor != nil; {
-		query := map[string]string{"buyer": buyer, "limit": "1000", "cursor": *cursor}
-		var page api.ReservationPage
-		err := retry(ctx, func() error {
-			return sendOnce(ctx, cluster, admin.Request{Method: http.MethodGet, Path: path, Query: query}, &page)
-		})
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, page.Data...)
-		cursor = page.NextCursor
-	}
-	return all, nil
 }

@@ -9,8 +9,8 @@ import (
 	"stockade/router/api"
 )
 
-// ordersPerRound limits the requests that are prepared at a time.
-const ordersPerRound = 4 * maxConcurrentBatches * maxBatchItems
+// ordersPerPart limits the requests that are prepared at a time.
+const ordersPerPart = 4 * maxConcurrentBatches * maxBatchItems
 
 // replaceOrders enters the orders whose originals are gone.
 //
@@ -34,24 +34,23 @@ func (r *run) replaceOrders(ctx context.Context) error {
 		}
 	}
 	r.progress.Start("Entering the missing orders", len(orders))
-	for _, wave := range slices.Concat([][]*order{fullyReturned}, splitIntoWaves(partlyReturned, slices.Concat(sequenced, kept))) {
-		if err := r.enter(ctx, wave); err != nil {
-			return err
-		}
-		// The orders of a wave compete for the units that they return, so each one gets a turn of its own.
-		for _, o := range selectOrders(wave, (*order).lacksUnits) {
-			if err := r.retryShortages(ctx, []*order{o}); err != nil {
-				return err
-			}
-		}
-	}
-	if err := r.enterInSequence(ctx, sequenced); err != nil {
+	if err := r.enter(ctx, reenterRoute, fullyReturned); err != nil {
 		return err
 	}
-	if err := r.enter(ctx, kept); err != nil {
+	if err := r.enterInRounds(ctx, reenterRoute, selectOrders(fullyReturned, (*order).lacksUnits), everySKU); err != nil {
 		return err
 	}
-	return r.retryShortages(ctx, selectOrders(kept, (*order).lacksUnits))
+	if err := r.enterInRounds(ctx, reenterRoute, partlyReturned, tightSKUs(partlyReturned, slices.Concat(sequenced, kept))); err != nil {
+		return err
+	}
+	// If a SKU has less stock than it had in the old cluster, some more of these orders can fit one after another.
+	if err := r.enterInRounds(ctx, reenterRoute, selectOrders(partlyReturned, (*order).lacksUnits), everySKU); err != nil {
+		return err
+	}
+	if err := r.enterInRounds(ctx, r.preorderRoute(), sequenced, everySKU); err != nil {
+		return err
+	}
+	return r.enterInRounds(ctx, reenterRoute, kept, everySKU)
 }
 
 func (o *order) isPartlyReturned() bool {
@@ -62,77 +61,22 @@ func (r *run) mayBeBackordered(o *order) bool {
 	return slices.ContainsFunc(o.Lines, func(l missing.OrderLine) bool { return r.allowsBackorders[l.SKU] })
 }
 
-// enterInSequence enters orders one after another, because pre-orders receive their units in the order of their entry.
-func (r *run) enterInSequence(ctx context.Context, orders []*order) error {
-	for len(orders) > 0 {
-		next := orders[:r.countEnteredTogether(orders)]
-		orders = orders[len(next):]
-		if err := r.enter(ctx, next); err != nil {
-			return err
-		}
-		if err := r.retryShortages(ctx, selectOrders(next, (*order).lacksUnits)); err != nil {
-			return err
-		}
+// preorderRoute returns a route that enters orders one after another, because pre-orders receive their units in the order of
+// their entry. One shard applies a batch in order, but several shards apply their parts independently.
+func (r *run) preorderRoute() orderRoute {
+	route := reenterRoute
+	route.isSerial = true
+	route.body = func(orders []api.ReenterOrder) any {
+		return api.ReenterRequest{Orders: orders, InSequence: r.hasSeveralShards}
 	}
-	return nil
-}
-
-// countEnteredTogether returns how many of the first orders keep their sequence in one batch. Several shards apply their parts
-// of a batch independently. A batch also ends with a return, whose units the next order may need.
-func (r *run) countEnteredTogether(orders []*order) int {
-	lines := 0
-	for i, o := range orders {
-		lines += len(o.Lines)
-		if i == 0 {
-			continue
-		}
-		isBatchFull := i == maxBatchItems || lines > maxBatchLines
-		followsReturn := orders[i-1].lines(returnedUnits) != nil
-		if r.hasSeveralShards || isBatchFull || followsReturn {
-			return i
-		}
-	}
-	return len(orders)
+	return route
 }
 
 func keptUnits(l *missing.OrderLine) int64 { return l.Sold - returnedUnits(l) }
 
-// splitIntoWaves groups partly returned orders, so that the orders of one wave can be entered in any order.
-//
-// Usually the later orders need more units of a SKU than these orders return. All of these orders then fit at once.
-// Otherwise, the orders of that SKU keep the sequence of the old cluster, in which each of them did fit.
-func splitIntoWaves(partlyReturned, later []*order) (waves [][]*order) {
-	spareUnits := make(map[string]int64)
-	for _, o := range later {
-		addSoldUnits(spareUnits, o.Order)
-	}
-	for _, o := range partlyReturned {
-		for i := range o.Lines {
-			spareUnits[o.Lines[i].SKU] -= returnedUnits(&o.Lines[i])
-		}
-	}
-	nextWave := make(map[string]int)
-	for _, o := range partlyReturned {
-		wave := 0
-		for _, l := range o.Lines {
-			wave = max(wave, nextWave[l.SKU])
-		}
-		for _, l := range o.Lines {
-			if spareUnits[l.SKU] < 0 {
-				nextWave[l.SKU] = wave + 1
-			}
-		}
-		if wave == len(waves) {
-			waves = append(waves, nil)
-		}
-		waves[wave] = append(waves[wave], o)
-	}
-	return waves
-}
-
 // enter makes one attempt for each order, and applies the shipments and returns of those that are accepted.
-func (r *run) enter(ctx context.Context, orders []*order) error {
-	for part := range slices.Chunk(orders, ordersPerRound) {
+func (r *run) enter(ctx context.Context, route orderRoute, orders []*order) error {
+	for part := range slices.Chunk(orders, ordersPerPart) {
 		items := make([]api.ReenterOrder, len(part))
 		for i, o := range part {
 			items[i] = api.ReenterOrder{IdempotencyKey: keyPrefix + o.ID, Lines: o.lines(soldUnits), BuyerID: o.BuyerID, Reference: o.Reference}
@@ -140,7 +84,7 @@ func (r *run) enter(ctx context.Context, orders []*order) error {
 				items[i].FirstID = o.FirstID
 			}
 		}
-		err := reenterRoute.sendAll(ctx, r.cluster, items, func(i int, result *api.BatchResult) {
+		err := route.sendAll(ctx, r.cluster, items, func(i int, result *itemResult) {
 			o := part[i]
 			if o.rejection == nil { // A retry does not count again.
 				r.progress.Add(1)
@@ -161,14 +105,14 @@ func (r *run) enter(ctx context.Context, orders []*order) error {
 }
 
 // retryShortages enters orders that have lacked units. It cancels unpaid reservations for as long as that can help.
-func (r *run) retryShortages(ctx context.Context, orders []*order) error {
+func (r *run) retryShortages(ctx context.Context, route orderRoute, orders []*order) error {
 	for len(orders) > 0 {
 		unpaid, err := r.selectUnpaid(ctx, orders)
 		if err == nil {
 			err = r.cancelUnpaid(ctx, unpaid)
 		}
 		if err == nil {
-			err = r.enter(ctx, orders)
+			err = r.enter(ctx, route, orders)
 		}
 		if err != nil || len(unpaid) == 0 {
 			return err
@@ -186,15 +130,13 @@ func (r *run) selectUnpaid(ctx context.Context, orders []*order) (ids []string, 
 	for _, o := range orders {
 		addSoldUnits(lacking, o.Order)
 	}
-	for _, sku := range slices.Sorted(maps.Keys(lacking)) {
-		if len(r.unpaidLeft[sku]) == 0 {
-			continue
-		}
-		stock, err := readSKU(ctx, r.cluster, sku)
-		if err != nil {
-			return nil, err
-		}
-		if stock != nil {
+	skus := slices.DeleteFunc(slices.Sorted(maps.Keys(lacking)), func(sku string) bool { return len(r.unpaidLeft[sku]) == 0 })
+	stocks, err := readSKUs(ctx, r.cluster, skus)
+	if err != nil {
+		return nil, err
+	}
+	for _, sku := range skus {
+		if stock := stocks[sku]; stock != nil {
 			lacking[sku] -= stock.Available + stock.InTransit
 		}
 		for left := r.unpaidLeft[sku]; lacking[sku] > 0 && len(left) > 0; left = r.unpaidLeft[sku] {

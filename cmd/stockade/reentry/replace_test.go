@@ -68,7 +68,7 @@ func TestUnitsInTransitSpareReservations(t *testing.T) {
 	s.intercept = func(r admin.Request, apply func() ([]byte, error)) ([]byte, error) {
 		response, err := apply()
 		wasRejected = wasRejected || strings.Contains(string(response), codeInsufficientStock)
-		if wasRejected && r.Path == skuPath("tee", "") {
+		if wasRejected && r.Path == stockPath {
 			s.skus["tee"].InTransit = 0
 		}
 		return response, err
@@ -96,7 +96,7 @@ func TestRunContinuesIfSKUCannotBeRead(t *testing.T) {
 	s.unpaid("older", "tee")
 	s.order("a", "", one("tee"))
 	plan := s.mustPlan(t)
-	s.respondFirst(skuPath("tee", ""), conflict("sku-not-found"))
+	s.respondFirst(stockPath, api.SKUList{})
 	if report, _, err := plan.Apply(t.Context(), nil); err != nil || !slices.Equal(report.Canceled, []string{"older"}) {
 		t.Errorf("Apply returned %+v and %v, want it to continue without the SKU's stock", report, err)
 	}

@@ -8,8 +8,9 @@ import (
 	"net/http"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"stockade/cmd/stockade/admin"
-	"stockade/internal/concurrent"
 	"stockade/internal/sleep"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -64,6 +65,10 @@ func classifyFailure(err error, isRead bool) error {
 	return fmt.Errorf("%w: %w", errOutcomeUnknown, err)
 }
 
+func isTemporary(err error) bool {
+	return errors.Is(err, errUnavailable) || errors.Is(err, errOutcomeUnknown)
+}
+
 // retry repeats attempt while it fails with errUnavailable or errOutcomeUnknown, for up to maxOutage. An unknown
 // outcome takes precedence over the errors of later attempts.
 func retry(ctx context.Context, attempt func() error) error {
@@ -71,7 +76,7 @@ func retry(ctx context.Context, attempt func() error) error {
 	var failure error
 	for pause := minRetryPause; ; pause = min(2*pause, maxRetryPause) {
 		err := attempt()
-		if !errors.Is(err, errUnavailable) && !errors.Is(err, errOutcomeUnknown) {
+		if !isTemporary(err) {
 			return err
 		}
 		if !errors.Is(failure, errOutcomeUnknown) {
@@ -86,41 +91,37 @@ func retry(ctx context.Context, attempt func() error) error {
 	}
 }
 
-// post returns a POST request. The key can be empty.
-func post(path, key string, body any) admin.Request {
-	return admin.Request{Method: http.MethodPost, Path: path, Header: map[string]string{"Idempotency-Key": key}, Body: body}
+func post(path string, body any) admin.Request {
+	return admin.Request{Method: http.MethodPost, Path: path, Body: body}
 }
-
-func skuPath(sku, suffix string) string { return "/v1/skus/" + api.SKUSegment(sku) + suffix }
 
 // sendOnce makes one attempt, and decodes the response into result, unless that is nil.
 func sendOnce(ctx context.Context, cluster API, r admin.Request, result any) error {
-	r.Header = map[string]string{"Idempotency-Key": r.Header["Idempotency-Key"], "X-Timeout-Ms": requestTimeoutMs}
+	r.Header = map[string]string{"X-Timeout-Ms": requestTimeoutMs}
 	body, err := cluster.Do(ctx, r)
 	if err == nil && result != nil {
 		err = json.Unmarshal(body, result)
 	}
 	if err != nil {
-		return classifyFailure(err, r.Method == http.MethodGet)
+		return classifyFailure(err, r.Method == http.MethodGet || r.Path == stockPath || r.Path == readsRoute.path)
 	}
 	return nil
-}
-
-// send sends a request with retries, and decodes the response into result. It returns a rejection as a problem, and any
-// other failure as an error.
-func send(ctx context.Context, cluster API, r admin.Request, result any) (*api.Problem, error) {
-	err := retry(ctx, func() error { return sendOnce(ctx, cluster, r, result) })
-	if problem, ok := errors.AsType[*admin.Problem](err); ok && isRejection(&problem.Problem) {
-		return &problem.Problem, nil
-	}
-	return nil, err
 }
 
 // batchRoute describes a route that accepts a batch of items.
 type batchRoute[Item any] struct {
 	path       string
 	body       func([]Item) any
-	countLines func(*Item) int
+	countLines func(*Item) int // It is nil if the items have no lines.
+	isSerial   bool            // Only one batch may be in progress.
+}
+
+type orderRoute = batchRoute[api.ReenterOrder]
+
+// itemResult has the fields of an item's result that the routes have in common, or that a step needs.
+type itemResult struct {
+	api.BatchResult
+	Silent []string `json:"silent"` // See api.ReenterResult.
 }
 
 var (
@@ -129,24 +130,62 @@ var (
 		body:       func(actions []api.Action) any { return api.ActionsRequest{Actions: actions} },
 		countLines: func(a *api.Action) int { return len(a.Lines) },
 	}
-	reenterRoute = batchRoute[api.ReenterOrder]{
+	reenterRoute = orderRoute{
 		path:       "/v1/cluster/reenter",
 		body:       func(orders []api.ReenterOrder) any { return api.ReenterRequest{Orders: orders} },
 		countLines: func(o *api.ReenterOrder) int { return len(o.Lines) },
+	}
+	stockRoute = batchRoute[api.ReenterStockChange]{
+		path: "/v1/cluster/reenter/stock",
+		body: func(changes []api.ReenterStockChange) any { return api.ReenterStockRequest{Changes: changes} },
+	}
+	erasuresRoute = batchRoute[api.EraseBuyerRequest]{
+		path:     "/v1/cluster/reenter/erasures",
+		body:     func(erasures []api.EraseBuyerRequest) any { return api.ReenterErasuresRequest{Erasures: erasures} },
+		isSerial: true, // Each erasure scans all shards.
+	}
+	readsRoute = batchRoute[api.ReadItem]{
+		path: "/v1/reads/batch",
+		body: func(reads []api.ReadItem) any { return api.ReadsRequest{Reads: reads} },
 	}
 )
 
 // sendAll sends the items in batches, and calls handle with the index and the result of each item that has succeeded or
 // was rejected. Calls for different items can be concurrent.
-func (route batchRoute[Item]) sendAll(ctx context.Context, cluster API, items []Item, handle func(int, *api.BatchResult)) error {
-	batches := route.split(items)
-	return concurrent.ForEach(ctx, maxConcurrentBatches, len(batches), func(ctx context.Context, i int) error {
-		pending := batches[i]
-		return retry(ctx, func() (err error) {
+func (route batchRoute[Item]) sendAll(ctx context.Context, cluster API, items []Item, handle func(int, *itemResult)) error {
+	batches, ctx := errgroup.WithContext(ctx)
+	batches.SetLimit(maxConcurrentBatches)
+	if route.isSerial {
+		batches.SetLimit(1)
+	}
+	for _, batch := range route.split(items) {
+		batches.Go(func() error { return route.sendUntilDone(ctx, cluster, items, batch, handle) })
+	}
+	return batches.Wait()
+}
+
+// sendUntilDone sends the items at the given indexes until each has a final result. A batch can be too large for one
+// request's time, so the limit on retries starts again whenever some items are done.
+func (route batchRoute[Item]) sendUntilDone(
+	ctx context.Context, cluster API, items []Item, pending []int, handle func(int, *itemResult),
+) error {
+	for len(pending) > 0 {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		err := retry(ctx, func() (err error) {
+			before := len(pending)
 			pending, err = route.sendBatch(ctx, cluster, items, pending, handle)
+			if len(pending) < before && isTemporary(err) {
+				return nil
+			}
 			return err
 		})
-	})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // split returns the indexes of the items in each batch.
@@ -154,7 +193,10 @@ func (route batchRoute[Item]) split(items []Item) (batches [][]int) {
 	var batch []int
 	batchLines := 0
 	for i := range items {
-		lines := route.countLines(&items[i])
+		lines := 0
+		if route.countLines != nil {
+			lines = route.countLines(&items[i])
+		}
 		if len(batch) == maxBatchItems || len(batch) > 0 && batchLines+lines > maxBatchLines {
 			batches = append(batches, batch)
 			batch, batchLines = nil, 0
@@ -171,14 +213,16 @@ func (route batchRoute[Item]) split(items []Item) (batches [][]int) {
 // sendBatch makes one attempt for the items at the given indexes. It returns the indexes of the items that have no
 // final result, with the failure of one of them.
 func (route batchRoute[Item]) sendBatch(
-	ctx context.Context, cluster API, items []Item, indexes []int, handle func(int, *api.BatchResult),
+	ctx context.Context, cluster API, items []Item, indexes []int, handle func(int, *itemResult),
 ) (pending []int, failure error) {
 	batch := make([]Item, len(indexes))
 	for i, index := range indexes {
 		batch[i] = items[index]
 	}
-	var response api.BatchAnswer
-	if err := sendOnce(ctx, cluster, post(route.path, "", route.body(batch)), &response); err != nil {
+	var response struct {
+		Results []itemResult `json:"results"`
+	}
+	if err := sendOnce(ctx, cluster, post(route.path, route.body(batch)), &response); err != nil {
 		return indexes, err
 	}
 	if len(response.Results) != len(batch) {

@@ -2,11 +2,13 @@ package reentry
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net"
 	"net/http"
 	"slices"
 	"testing"
+	"time"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/internal/testutil/simtime"
@@ -102,6 +104,25 @@ func TestIncompleteBatchResponseIsRetried(t *testing.T) {
 	})
 }
 
+// TestSlowBatchOutlastsTheRetryLimit has a cluster that completes only one item in each request's time.
+func TestSlowBatchOutlastsTheRetryLimit(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		s := newScenario(nil)
+		s.intercept = func(r admin.Request, _ func() ([]byte, error)) ([]byte, error) {
+			time.Sleep(maxOutage / 2)
+			late := api.ReenterResult{Problem: &api.Problem{Status: http.StatusServiceUnavailable, Retryable: true, Kind: api.KindTemporary}}
+			results := slices.Repeat([]api.ReenterResult{late}, len(r.Body.(api.ReenterErasuresRequest).Erasures))
+			results[0].Problem = nil
+			return json.Marshal(api.ReenterAnswer{Results: results})
+		}
+		done := 0
+		err := erasuresRoute.sendAll(t.Context(), s, make([]api.EraseBuyerRequest, 5), func(int, *itemResult) { done++ })
+		if err != nil || done != 5 {
+			t.Errorf("sendAll returned %v after %d items, want all 5", err, done)
+		}
+	})
+}
+
 func TestFailedItemsOfBatchStayPending(t *testing.T) {
 	s := newScenario(nil)
 	s.respondFirst(reenterRoute.path, api.BatchAnswer{Results: []api.BatchResult{
@@ -109,7 +130,7 @@ func TestFailedItemsOfBatchStayPending(t *testing.T) {
 		{Problem: conflict("rejected")},
 		{Problem: &api.Problem{Status: http.StatusServiceUnavailable, Retryable: true, Kind: api.KindTemporary}},
 	}})
-	pending, err := reenterRoute.sendBatch(t.Context(), s, make([]api.ReenterOrder, 3), []int{0, 1, 2}, func(int, *api.BatchResult) {})
+	pending, err := reenterRoute.sendBatch(t.Context(), s, make([]api.ReenterOrder, 3), []int{0, 1, 2}, func(int, *itemResult) {})
 	if want := []int{0, 2}; !slices.Equal(pending, want) || !errors.Is(err, errOutcomeUnknown) {
 		t.Errorf("sendBatch returned %v and %v, want %v and %v", pending, err, want, errOutcomeUnknown)
 	}

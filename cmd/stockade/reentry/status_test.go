@@ -33,7 +33,7 @@ func TestOnlyCompleteRunLetsSalesResume(t *testing.T) {
 			cluster.status.Format = int(format.SafeReentry)
 			cluster.status.SalesStopped.AwaitsReentry = !c.before
 			if c.isInterrupted {
-				cluster.respondFirst("/v1/skus/tee/pause", &api.Problem{Status: http.StatusForbidden, Kind: api.KindInvalid})
+				cluster.respondFirst(stockRoute.path, &api.Problem{Status: http.StatusForbidden, Kind: api.KindInvalid})
 			}
 			plan, err := NewPlan(t.Context(), cluster, &c.changes, time.Now(), new(Progress))
 			if err != nil {

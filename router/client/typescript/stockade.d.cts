@@ -1684,6 +1684,8 @@ export interface FindReservationsRequest {
    * punctuation. After the retention period of a confirmed reservation, `part` works like `any`.
    */
   spelling?: 'any' | 'part' | undefined
+  /** Set to `1` to omit confirmed reservations. The other parameters are then optional. */
+  open?: '' | '0' | '1' | 'false' | 'true' | undefined
 }
 
 export interface GetReservationRequest {
@@ -2324,6 +2326,11 @@ export interface DeleteSkuRequest {
 export interface GetSkusRequest {
   /** The names of the SKUs, from 1 to 1,000. */
   skus: string[]
+  /**
+   * Set to `strong` to include every change that was acknowledged before the request. By default, the result can be
+   * slightly stale.
+   */
+  consistency?: 'strong' | undefined
 }
 
 export interface PauseRequest {
@@ -2788,8 +2795,8 @@ export class Stockade {
   /**
    * Search for reservations.
    *
-   * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference`, `sku` and
-   * `preorders`.
+   * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference`, `sku`,
+   * `preorders` and `open`.
    *
    * A search finds a confirmed reservation throughout the return window (60 days by default). After the retention
    * period (15 minutes by default), Stockade keeps only hashes of `buyer_id` and `reference`, so the response omits
@@ -3681,7 +3688,7 @@ export class Stockade {
    * Returns the policies and stock levels of up to 1,000 SKUs. SKUs that do not exist are omitted.
    *
    * The stock levels of each SKU count every unit once, but different SKUs can be read at different times. For a
-   * linearizable read, use `GET /v1/skus/{sku}` with `consistency=strong`.
+   * linearizable read, set `consistency=strong`.
    *
    * This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
    */

@@ -26,6 +26,8 @@ var operationNames = map[string]string{
 	"put_sku":            "Policy change",
 	"put_token":          "Create or update token",
 	"reenter":            "Re-enter orders",
+	"reenter_erasures":   "Repeat erasures",
+	"reenter_stock":      "Re-enter stock changes",
 	"release":            "Release reservation",
 	"reset_buyer":        "Reset buyer's limit",
 	"reset_buyers":       "Reset all buyers' limits",

@@ -1,7 +1,6 @@
 package backupcmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,7 +29,7 @@ const (
 	placementTimeout = 10 * time.Minute
 	// routerTimeout limits the wait for the routers. A connected router learns of a restore within a second.
 	routerTimeout = 30 * time.Second
-	// reconcileTimeoutMs is the timeout for the reconciliation of one SKU. It is longer than the default, because the
+	// reconcileTimeoutMs is the timeout for the reconciliation of one page of SKUs. It is longer than the default, because the
 	// cluster may still be expiring the reservations of the backup.
 	reconcileTimeoutMs = "10000"
 
@@ -175,43 +174,34 @@ func (r *restore) reconcileAllSKUs(report *restoreReport) error {
 	printProgress := r.newProgressPrinter()
 	query := map[string]string{"limit": strconv.Itoa(cli.ListPageSize)}
 	return cli.FetchAllPages(r.cmd, "/v1/skus", query, func(page *api.SKUPage) (*string, error) {
-		for skus := range slices.Chunk(page.Data, admin.MaxConcurrentRequests) {
-			audits, err := r.reconcile(skus)
-			if err != nil {
-				return nil, err
-			}
-			for _, audit := range audits {
-				if audit.Balanced {
-					report.ReconciledSKUs++
-				} else {
-					report.UnbalancedSKUs[audit.SKU] = audit.Problems
-				}
-			}
-			printProgress("Reconciling the stock: " + wording.Count(report.ReconciledSKUs, "SKU") + " so far")
+		if len(page.Data) == 0 {
+			return page.NextCursor, nil
 		}
+		summary, err := r.reconcile(page.Data)
+		if err != nil {
+			return nil, fmt.Errorf("cannot reconcile the SKUs from %s on: %w", page.Data[0].SKU, err)
+		}
+		report.ReconciledSKUs += summary.Balanced
+		for _, audit := range summary.Unbalanced {
+			report.UnbalancedSKUs[audit.SKU] = audit.Problems
+		}
+		printProgress("Reconciling the stock: " + wording.Count(report.ReconciledSKUs, "SKU") + " so far")
 		return page.NextCursor, nil
 	})
 }
 
-// reconcile requests the stock reconciliations of some SKUs concurrently.
-func (r *restore) reconcile(skus []api.SKUSummary) ([]api.Audit, error) {
-	audits := make([]api.Audit, len(skus))
-	errs := make([]error, len(skus))
-	header := map[string]string{"X-Timeout-Ms": reconcileTimeoutMs}
-	var requests sync.WaitGroup
+// reconcile requests the stock reconciliations of a page of SKUs.
+func (r *restore) reconcile(skus []api.SKUSummary) (summary api.AuditSummary, err error) {
+	var request api.AvailabilityRequest
 	for i := range skus {
-		requests.Go(func() {
-			body, err := r.node.Do(r.cmd.Context(), admin.Request{Method: http.MethodGet, Path: cli.SKUPath(skus[i].SKU, "/audit"), Header: header})
-			if err == nil {
-				err = cli.DecodeResponse(body, &audits[i])
-			}
-			if err != nil {
-				errs[i] = fmt.Errorf("cannot reconcile SKU %s: %w", skus[i].SKU, err)
-			}
-		})
+		request.SKUs = append(request.SKUs, skus[i].SKU)
 	}
-	requests.Wait()
-	return audits, cmp.Or(errs...)
+	header := map[string]string{"X-Timeout-Ms": reconcileTimeoutMs}
+	body, err := r.node.Do(r.cmd.Context(), admin.Request{Method: http.MethodPost, Path: "/v1/stock/audit", Header: header, Body: request})
+	if err == nil {
+		err = cli.DecodeResponse(body, &summary)
+	}
+	return summary, err
 }
 
 // showChecks prints the results of checkCluster.

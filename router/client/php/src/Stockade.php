@@ -207,8 +207,8 @@ class Stockade extends Client
     /**
      * Search for reservations.
      *
-     * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference`, `sku` and
-     * `preorders`.
+     * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference`, `sku`,
+     * `preorders` and `open`.
      *
      * A search finds a confirmed reservation throughout the return window (60 days by default). After the retention
      * period (15 minutes by default), Stockade keeps only hashes of `buyer_id` and `reference`, so the response omits
@@ -235,6 +235,8 @@ class Stockade extends Client
      *     surrounding spaces and a leading `#`, so `ab12` finds `#AB12`. `part` finds values that contain all the words
      *     of your search, ignoring case, accents and punctuation. After the retention period of a confirmed
      *     reservation, `part` works like `any`.
+     * @param '' | '0' | '1' | 'false' | 'true'|null $open Set to `1` to omit confirmed reservations. The other
+     *     parameters are then optional.
      * @return ReservationPage
      */
     public function findReservations(
@@ -247,6 +249,7 @@ class Stockade extends Client
         ?string $sku = null,
         ?string $ended = null,
         ?string $spelling = null,
+        ?string $open = null,
     ): array {
         return $this->send('GET', '/v1/reservations', \get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
@@ -1285,17 +1288,20 @@ class Stockade extends Client
      * Returns the policies and stock levels of up to 1,000 SKUs. SKUs that do not exist are omitted.
      *
      * The stock levels of each SKU count every unit once, but different SKUs can be read at different times. For a
-     * linearizable read, use `GET /v1/skus/{sku}` with `consistency=strong`.
+     * linearizable read, set `consistency=strong`.
      *
      * This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
      *
      * @param list<string> $skus The names of the SKUs, from 1 to 1,000.
+     * @param 'strong'|null $consistency Set to `strong` to include every change that was acknowledged before the
+     *     request. By default, the result can be slightly stale.
      * @return SKUList
      */
     public function getSkus(
         array $skus,
+        ?string $consistency = null,
     ): array {
-        return $this->send('POST', '/v1/stock', \get_defined_vars(), responseFields: ['data']);
+        return $this->send('POST', '/v1/stock', \get_defined_vars(), responseFields: ['data'], query: ['consistency']);
     }
 
     /**
