@@ -263,6 +263,7 @@ func (b *browser) checkPreorders() {
 	expectOrder("Unshipped\t–\t3\t0\t0") // Backordered units cannot be packed.
 	b.clickButton("Restock")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "3\r"))
+	b.clickButton("Keep taking pre-orders")
 	b.waitFor(`!document.querySelector('dialog[open]') && document.querySelector('.hero .number').textContent === '3'`)
 	act := func(key, fields string) { // A batch has its idempotency keys in the body.
 		body := fmt.Sprintf(`{"actions":[{"id":%q,"idempotency_key":%q,%s}]}`, order.ID, key, fields)

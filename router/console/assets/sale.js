@@ -51,7 +51,7 @@ export function sale(pinnedGroup = '') {
   const name = el('a');
   let group = ''; // The name of the limit group that is shown.
   const wallboard = el('button', {onclick: () => location.assign(groupWallLink(group))}, 'Open wallboard');
-  const act = buttons(['Restock', 'Limit'], ['Opens', 'Ends', wallboard]);
+  const act = buttons(['Restock', 'Limit'], ['Drop', 'Opens', 'Ends', wallboard]);
   const top = hero(el('h1', {}, name), act.element);
   const sizes = sizesTable();
   const unlisted = unlistedGroupNotice();
