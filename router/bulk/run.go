@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"stockade/allocator"
+	"stockade/internal/stack"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -281,7 +282,10 @@ func (j *job) runTransition(ctx context.Context, round []*skuTask, from stepStat
 			before = append(before, t.step)
 		}
 	}
-	errs := router.RetryEach(ctx, len(due), func(ctx context.Context, i int) error { return next(ctx, due[i]) })
+	errs := router.RetryEach(ctx, len(due), func(ctx context.Context, i int) error {
+		stack.Grow()
+		return next(ctx, due[i])
+	})
 	for i, err := range errs {
 		due[i].err = err
 	}
