@@ -11,10 +11,12 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/shard/shardrpc"
 )
 
 // Two rules compare a file with the SKUs that it does not name. A new SKU may be another spelling of one of them, and a count
-// may be meant to cover them. An import reads the catalog once for both.
+// may be meant to cover them. One list serves both. Unless it must find the omitted SKUs, the shards return only the
+// SKUs that may resemble a new one.
 
 // unnamedSKUs describes the existing SKUs that no row of the file names.
 type unnamedSKUs struct {
@@ -56,6 +58,9 @@ func (im *Import) readUnnamedSKUs(ctx context.Context, isNewSpelling map[string]
 	if len(isNewSpelling) == 0 {
 		selection.Prefix = im.CountedPrefix
 	}
+	if !listsOmitted {
+		selection.Spellings = shardrpc.NewSpellingSet(isNewSpelling)
+	}
 	err = router.Retry(ctx, func() error {
 		unnamed = unnamedSKUs{bySpelling: make(map[string]string)}
 		return im.Router.ForEachSKUPage(ctx, selection, func(page []allocator.SKUSummary) error {
@@ -95,7 +100,7 @@ func (im *Import) ShouldCount(sku string, hasOwnStock bool, createdAt api.Time) 
 }
 
 // foldSKU returns a text that is equal for names that differ only in case, Unicode form or leading zeros.
-func foldSKU(name string) string { return strings.TrimLeft(foldCase(name), "0") }
+func foldSKU(name string) string { return shardrpc.FoldSKU(name) }
 
 // foldCase returns a text that is equal for names that differ only in case or Unicode form.
 func foldCase(name string) string { return strings.ToLower(norm.NFKC.String(name)) }

@@ -21,7 +21,7 @@
 // Read works in these steps:
 //
 //  1. Decode the bytes (encoding.go), and split them into rows of cells (text.go, json.go, workbook.go,
-//     sheet.go, sheet_xml.go).
+//     sheet.go, sheet_xml.go, display.go).
 //  2. Find the heading row (heading_row.go), and map each heading to a field (headings.go, column_mapping.go).
 //  3. Keep the cells of the mapped columns (table.go), and check the mapping against them (column_checks.go).
 //  4. Fill in the cells that variants inherit (variants.go). Detect how numbers and dates are written (notation.go),
