@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
+	"net/url"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -103,23 +103,22 @@ const manualContents = "README"
 // serveManual handles GET /docs and /docs/NAME. A browser is sent to the console, and other clients get the Markdown.
 func serveManual(c *call) error {
 	page := strings.TrimSuffix(strings.Trim(strings.TrimPrefix(c.r.URL.Path, "/docs"), "/"), ".md")
+	page = cmp.Or(page, manualContents)
 	c.w.Header().Set("Vary", "Accept")
 	if c.wantsHTML() {
 		redirectToManual(c, page)
-	} else if !writeManualFile(c, cmp.Or(page, manualContents)+".md") {
+	} else if !writeManualFile(c, page+".md") {
 		return noRouteError(c)
 	}
 	return nil
 }
 
-// redirectToManual sends a browser to a page in the console, or to the contents if there is no such page. The location
-// is relative, so that it also works behind a proxy that adds a prefix.
+// redirectToManual sends a browser to a page in the console, which also reports an unknown page. The location is
+// relative, so that it also works behind a proxy that adds a prefix.
 func redirectToManual(c *call, page string) {
-	if !slices.Contains(manual.Names(), page+".md") {
-		page = manualContents
-	}
+	escapedPage := (&url.URL{Path: "/" + page}).EscapedPath()
 	root := "./" + strings.Repeat("../", strings.Count(c.r.URL.EscapedPath(), "/")-1)
-	c.w.Header().Set("Location", root+"#/docs/"+page)
+	c.w.Header().Set("Location", root+"#/docs"+escapedPage)
 	c.out = c.out[:0]
 	c.write(http.StatusFound, htmlUTF8Type)
 }
@@ -133,6 +132,15 @@ func listConsoleDraws(c *call) error {
 func listConsoleGroup(c *call) error {
 	selection := input.ParseSelection("", "", c.query.Get("filter"))
 	return c.writeJSONOrFail(console.ListGroup(c.ctx, c.Router, c.query.Get("limit_group"), selection))
+}
+
+// getRestrictedConsoleView handles GET /console/restricted.
+func getRestrictedConsoleView(c *call) error {
+	prefix, maxSKUs := "", 0
+	if c.isRestrictedToPrefix() && c.query.Has("limit") {
+		prefix, maxSKUs = c.token.SKUPrefix, c.pageSize()
+	}
+	return c.writeJSONOrFail(console.ReadRestrictedView(c.ctx, c.Router, prefix, maxSKUs))
 }
 
 // nextConsoleUpdate returns the next update of the stream that the request asks for.

@@ -54,7 +54,8 @@ func TestDocsRedirectsBrowsersToTheManual(t *testing.T) {
 		"/docs/":                         "README",
 		"/docs/guides/deploy":            "guides/deploy",
 		"/docs/runbooks/StockadeDown.md": "runbooks/StockadeDown",
-		"/docs//example.com/a%2Fb":       "README",
+		"/docs//example.com/a%2Fb":       "example.com/a/b",
+		"/docs/no%20such%23page":         "no%20such%23page",
 	} {
 		response := httptest.NewRecorder()
 		h.admin.ServeHTTP(response, newRequest("GET", path, "", "Accept: text/html"))

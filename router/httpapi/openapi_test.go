@@ -567,6 +567,7 @@ var validRequests = []struct{ method, path, body string }{
 	{"GET", "/v1/sales", ""},
 	{"GET", "/v1/sales/summary", ""},
 	{"GET", "/console/draws", ""},
+	{"GET", "/console/restricted", ""},
 	{"GET", "/console/group?limit_group=trail", ""},
 	{"POST", "/v1/cluster/reenter/stock", `{"changes":[{"sku":"demo","idempotency_key":"k","op":"restock","delta":1}]}`},
 	{"POST", "/v1/cluster/reenter/erasures", `{"erasures":[{"buyer_id":"nobody"}]}`},

@@ -110,7 +110,7 @@ func (c *testCredential) denialOf(r *endpoint, path, requiredRole string) int {
 	case slices.Index(documentedRoleOrder, c.role) < slices.Index(documentedRoleOrder, requiredRole):
 		return http.StatusForbidden
 	case c.prefix != "" && !r.handlerChecksSKUPrefix && !strings.Contains(path, "demo"),
-		c.token == "other" && r.op != "nodes" && r.op != "events" && r.op != "undo_change",
+		c.token == "other" && r.op != "nodes" && r.op != "events" && r.op != "undo_change" && r.op != "console_restricted",
 		c.prefix != "" && (r.op == "list_skus" || r.op == opBulk):
 		return http.StatusForbidden
 	}

@@ -125,6 +125,7 @@ func TestPagesDuringSale(t *testing.T) {
 	b.checkPages(consolePages)
 	b.checkNodeFailures()
 	b.checkKillTheLeader()
+	b.checkDemoHasNoDeadEnd()
 }
 
 // checkPages opens each page once, and checks it in each view mode.
@@ -473,7 +474,8 @@ func (b *browser) checkKillTheLeader() {
 	b.waitFor(fmt.Sprintf(`[...document.querySelectorAll('.bucket-name .note')].every((e) => /^Leader: (?!%s)/.test(e.textContent))`, killed))
 	b.screenshotViewport("light-leader-killed")
 	b.clickButton("Restart " + killed)
-	b.expectButtons([]string{"Kill the leader"}, nil)
+	// The console's own node may now lead every shard.
+	b.waitFor(displayedButtons + `.some((e) => /^Kill (the leader|a follower)$/.test(e.textContent))`)
 }
 
 // checkTokenSignIn checks that the console asks for a token as soon as the cluster has one.

@@ -812,6 +812,7 @@ func (c *openAPIChecker) checkLookupsAndImports() {
 	c.expect(412, "precondition-failed", "POST /v1/skus/import?plan="+plan.Plan, "", table)
 	c.expect(200, "", "GET /v1/skus", "", "", "Accept: text/csv")
 	c.expect(200, "", "GET /console/draws", "", "")
+	c.expect(200, "", "GET /console/restricted", "", "")
 	c.expect(200, "", "GET /console/group?limit_group=trail", "", "")
 	c.expect(200, "", "GET /v1/skus?top=rate", "", "")
 	c.expect(200, "", "GET /v1/cluster/tokens", "", "")

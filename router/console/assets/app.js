@@ -16,6 +16,7 @@ import {wall} from './wall.js';
 import {totals} from './totals.js';
 import {docs} from './docs.js';
 import {restricted} from './restricted.js';
+import {signedOut} from './signed-out.js';
 import {showUnknownViewer, showViewer} from './who.js';
 
 const pages = [
@@ -44,13 +45,17 @@ function takeToken() {
 
 const main = document.getElementById('main');
 let page;
-let isPageRestricted = false; // whether the page was replaced because of the token's SKU prefix or role
+let substitute = null; // the function that created the page, if the token cannot use the page in the address
 
-// mustRestrictPage reports whether the token cannot use the page in the address. The manual and the wallboard
-// work without the stream.
-const mustRestrictPage = () => (live.isRestricted
-  ? !/^#\/?(docs|wall)\/./.test(location.hash)
-  : isMonitor() && !/^#\/?(docs|wall|group-wall)\/./.test(location.hash));
+// neededSubstitute returns the function that creates the page for a token that cannot use the page in the address. It
+// returns null if the token can use that page. The manual is public, and a wallboard of named SKUs works without the stream.
+function neededSubstitute() {
+  if (/^#\/?docs\/./.test(location.hash)) return null;
+  if (live.needsToken) return signedOut;
+  if (/^#\/?wall\/./.test(location.hash)) return null;
+  const isGroupWall = /^#\/?group-wall\/./.test(location.hash);
+  return live.isRestricted || (isMonitor() && !isGroupWall) ? restricted : null;
+}
 
 // decoded is a name in the address; one that was typed may have a bare %.
 const decoded = (name) => { try { return decodeURIComponent(name); } catch { return name; } };
@@ -63,8 +68,8 @@ function show(event) {
   const wasInTimeRange = document.activeElement?.name === 'range';
   page?.close?.();
   abortPageReads();
-  isPageRestricted = mustRestrictPage();
-  page = isPageRestricted ? restricted() : make(...(pattern.exec(path) ?? []).slice(1).map(decoded));
+  substitute = neededSubstitute();
+  page = substitute ? substitute() : make(...(pattern.exec(path) ?? []).slice(1).map(decoded));
   main.replaceChildren(page.element);
   document.title = `${page.title} · Stockade`;
   for (const link of document.querySelectorAll('header nav a')) {
@@ -82,24 +87,24 @@ const health = document.getElementById('health');
 
 // news shows the newest moment, or that there is none.
 function news() {
-  if (isPageRestricted !== mustRestrictPage()) {
+  if (substitute !== neededSubstitute()) {
     show();
     return;
   }
-  const m = live.isRestricted ? null : live.moment;
+  const m = live.moment;
   const old = Boolean(m) && stale();
   document.body.classList.toggle('stale', old);
   state.classList.toggle('connected', Boolean(m));
+  showStop(live.salesStop);
   if (!m) {
-    if (live.isRestricted) showStop(null);
     showUnknownViewer(live);
-    health.hidden = live.isRestricted || (!live.needsToken && !live.refused);
-    text(state, health.hidden && !live.isRestricted ? 'Connecting…' : '');
+    const isConnecting = !live.isRestricted && !live.needsToken && !live.refused;
+    health.hidden = isConnecting || live.isRestricted || substitute === signedOut;
+    text(state, isConnecting ? 'Connecting…' : '');
     if (live.needsToken) sentence('', {what: 'You are not signed in.', do: 'Sign in to see live data.'});
     else if (live.refused) sentence('severe', {what: live.refused, do: ''});
     return;
   }
-  showStop(m.cluster.sales_stopped);
   showViewer(m.viewer);
   const isHealthy = !m.problems.some((p) => !p.note);
   health.hidden = !old && (page.title === 'Cluster' ? !isHealthy : isHealthy); // the Cluster page lists all problems itself

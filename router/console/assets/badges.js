@@ -37,7 +37,7 @@ export const SALE_STATUS = {
 // saleStatus returns the entry of SALE_STATUS that applies to a SKU now.
 export function saleStatus(sku) {
   if (sku.paused) return SALE_STATUS.paused;
-  if (live.moment?.cluster.sales_stopped) return SALE_STATUS.stopped;
+  if (live.salesStop) return SALE_STATUS.stopped;
   if (Date.parse(sku.sale_starts_at) > serverNow()) return SALE_STATUS.scheduled;
   if (Date.parse(sku.sale_ends_at) <= serverNow()) return SALE_STATUS.ended;
   if (!sku.available) return SALE_STATUS.soldOut;

@@ -20,7 +20,8 @@ export const live = {
   sku: '', // the one asked for; '': the one that sells most
   scope: '', // further parameters of the stream, as a query string
   refused: '', // why there is no stream, if the node says so
-  needsToken: false, // the stream was rejected with 401
+  salesStop: null, // the stop of all sales, if one is in effect
+  needsToken: false, // a request was rejected with 401
   isRestricted: false, // the stream was rejected because the token has a SKU prefix
 };
 
@@ -72,16 +73,36 @@ async function read(sku, scope, signal) {
       }
     } catch (error) { // it is tried again; that the data are old is said
       live.refused = error instanceof Refusal ? error.message : '';
-      live.needsToken = error.problem?.status === 401;
-      if (live.needsToken) live.isRestricted = false;
-      if (error.code === 'forbidden') live.isRestricted = true; // every role may read the stream
-      if (live.needsToken) { changed(); return; } // signing in or opening another page starts a new stream
+      if (error.problem?.status === 401) return; // signing in or opening another page starts a new stream
+      if (error.code === 'forbidden') await readRestrictedView(signal); // every role may read the stream
     } finally {
       clearTimeout(timer);
     }
     changed();
     if (!signal.aborted) await new Promise((done) => setTimeout(done, pause));
   }
+}
+
+// forgetStream drops the data that an earlier token has read. Its age would otherwise pass for a node's failure.
+function forgetStream() {
+  Object.assign(live, {moment: null, heard: 0, seconds: [], notes: []});
+}
+
+// requireSignIn records that the server has rejected the token, or requires one.
+function requireSignIn() {
+  forgetStream();
+  Object.assign(live, {needsToken: true, isRestricted: false, salesStop: null});
+  changed();
+}
+
+// readRestrictedView reads what a token with a SKU prefix gets instead of the stream.
+async function readRestrictedView(signal) {
+  forgetStream();
+  Object.assign(live, {needsToken: false, isRestricted: true});
+  try {
+    const view = await json('GET', 'console/restricted', {signal: AbortSignal.any([signal, AbortSignal.timeout(MAX_SILENCE_MS)])});
+    live.salesStop = view.sales_stopped_since ? {since: view.sales_stopped_since, by: 'unknown'} : null;
+  } catch { /* what is known stays */ }
 }
 
 // shownSKUs returns the names of the SKUs whose stock an update contains.
@@ -103,6 +124,7 @@ function take(moment) {
   if (last && sku) last.stock ??= sku;
   if (!live.moment) setTimeout(remember);
   live.moment = moment;
+  live.salesStop = moment.cluster.sales_stopped ?? null;
   live.needsToken = false;
   live.isRestricted = false;
   live.name = moment.name;
@@ -119,6 +141,7 @@ async function remember() {
   } catch { /* what is known stays */ }
 }
 
+addEventListener('unauthorized', requireSignIn);
 document.addEventListener('visibilitychange', () => watch());
 setInterval(() => { if (stale()) changed(); }, 1000);
 setInterval(remember, 3000);

@@ -1,6 +1,6 @@
 // @ts-check
 // Loads the pages of the manual, and turns their links into addresses of the console.
-import {request} from './ui.js';
+import {el} from './ui.js';
 
 const PAGE_NAME = /^([a-z]+\/)*[\w-]+$/;
 
@@ -13,10 +13,27 @@ const loadedPages = new Map();
 // pageAddress returns the address of a page, such as "guides/deploy", or of one of its sections.
 export const pageAddress = (/** @type {string} */ name, anchor = '') => `#/docs/${name}${anchor ? `?${anchor}` : ''}`;
 
+// readHTML returns the HTML of a page, or null if the manual has no such page.
+async function readHTML(/** @type {string} */ name) {
+  if (!PAGE_NAME.test(name)) return null;
+  const response = await fetch(`console/${name}.html`);
+  if (response.status === 404) return null;
+  if (!response.ok) throw new Error(`The page could not be loaded. The request failed with HTTP status ${response.status}.`);
+  return response.text();
+}
+
+// notFound returns the elements for an address that names no page.
+function notFound(/** @type {string} */ name) {
+  const contents = el('a', {href: pageAddress('README')}, 'browse its contents');
+  const page = new DocumentFragment();
+  page.append(el('h1', {}, 'Page not found'), el('p', {}, `The manual has no page “${name}”. Search the manual, or `, contents, '.'));
+  return page;
+}
+
 // loadPage returns the elements of a page.
 export async function loadPage(/** @type {string} */ name) {
-  if (!PAGE_NAME.test(name)) throw new Error('Page not found');
-  const html = loadedPages.get(name) ?? await (await request('GET', `console/${name}.html`)).text();
+  const html = loadedPages.get(name) ?? await readHTML(name);
+  if (html === null) return notFound(name);
   loadedPages.set(name, html);
 
   const template = document.createElement('template'); // A template does not request its images.

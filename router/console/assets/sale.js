@@ -70,7 +70,10 @@ export function sale(pinnedGroup = '') {
   const together = el('p.together', {}, salesSummary(draws.ranInLast24Hours), ' ', el('a', {href: '#/totals'}, 'View reports'), stopButton());
   const heading = el('div', {hidden: true}, top.element, unlisted.element);
   const overview = el('div.overview', {}, heading, calm.element, draws.element, sizes.element);
-  const sales = el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), el('div.side', {}, promise.element, who.element));
+  const side = el('div.side', {}, promise.element);
+  const sales = el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), side);
+  const stoppedDemo = el('p.notice.warning', {hidden: true}, 'The demo’s buyers have stopped, because the cluster now requires an API token. ',
+    'To watch them again, restart the demo without a data directory.');
   const selling = el('div', {hidden: true}, sales, el('div.halves', {}, requests.element, times.element), also);
   let [shown, until, touched] = ['', 0, 0]; // the SKU, till when it stays, and when somebody last moved to it
   let product = ''; // the address of the product that is shown
@@ -87,8 +90,10 @@ export function sale(pinnedGroup = '') {
     return !stays || hasShown;
   };
   return {
-    title: pinnedGroup ? `Sale of ${pinnedGroup}` : 'Sale', sku: '', scope, element: el('div', {}, together, overview, selling),
+    title: pinnedGroup ? `Sale of ${pinnedGroup}` : 'Sale', sku: '', scope, element: el('div', {}, together, stoppedDemo, overview, selling),
     update(m) {
+      who.update(m);
+      stoppedDemo.hidden = !(m.demo && m.viewer);
       if (m.scope !== scope || !shown && m.asked) return; // the first may be that of the page before
       if (!pinnedGroup && !keeps(m)) return;
       const address = m.group ? groupSaleLink(m.sku.sku) : skuLink(m.name);
@@ -99,6 +104,8 @@ export function sale(pinnedGroup = '') {
       heading.hidden = !m.sku;
       selling.hidden = !m.sku;
       calm.element.hidden = !!m.sku;
+      const placeOfNodes = m.sku ? side : calm.element; // During an outage, the demo's nodes must remain within reach.
+      if (who.element.parentNode !== placeOfNodes) placeOfNodes.append(who.element);
       sizes.update(m.group);
       if (!m.sku) return calm.update(m);
       group = m.group ? m.sku.sku : '';
@@ -112,7 +119,7 @@ export function sale(pinnedGroup = '') {
       act.update(m.group ? groupTarget(m.sku.sku, m.group) : single(m.sku), turned);
       act.more.hidden = !m.group;
       whole.href = m.group ? groupReportLink(m.sku.sku) : link(m.sku.sku);
-      [buckets, requests, times, promise, who].forEach((part) => part.update(m));
+      [buckets, requests, times, promise].forEach((part) => part.update(m));
       const rest = m.busy.filter((s) => !shownSKUs(m).includes(s.sku));
       also.hidden = !rest.length;
       others.update(rest);
@@ -174,7 +181,7 @@ function nodes() {
   const element = el('section', {}, el('h2', {}, 'Nodes'), rows, hint);
   return {element, update(m) {
     element.hidden = !m.demo && m.cluster.nodes.every((n) => n.alive);
-    hint.hidden = !m.demo;
+    hint.hidden = !m.demo || !m.sku;
     keyed(rows, m.cluster.nodes, (n) => n.id, (node) => {
       const [role, name] = [el('span.role'), el('b', {}, node.id)];
       const button = el('button.as-admin', {hidden: true, onclick: () => attempt(button, () => request('POST', `v1/demo/${node.id}/${button.doing}`))});

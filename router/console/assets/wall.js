@@ -12,6 +12,8 @@ const EVERY = 2000; // milliseconds from an answer to the next question
 const TURN = 10_000; // after which the next page is shown
 const OLD = 3 * EVERY;
 
+export const MAX_WALL_SKUS = 1000; // the limit of POST /v1/stock
+
 // These are the pixels that a tile needs. Tiles are compact if the large ones don't fit on one page.
 const LARGE_TILE = {width: 380, height: 280};
 const COMPACT_TILE = {width: 280, height: 200};
@@ -20,7 +22,7 @@ const readInTime = (path, parameters) => json('GET', withParameters(path, parame
 
 // wall shows the named SKUs, or those of a limit group.
 export function wall(names, groupName = '') {
-  const asked = names.filter(Boolean).slice(0, 1000);
+  const asked = names.filter(Boolean).slice(0, MAX_WALL_SKUS);
   let [skus, group] = [asked, null];
   const maxRows = new Map(); // for each layout that has overflowed the window, because long names take several lines
   const heading = el('h1.wall-group', {hidden: true});

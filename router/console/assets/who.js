@@ -24,6 +24,7 @@ export function showViewer(/** @type {{name: string, role: string} | undefined} 
 // showUnknownViewer is for the time without a stream, when only the stream could name the token. It offers to sign out of
 // a token that the server has not rejected as invalid.
 export function showUnknownViewer({needsToken, isRestricted}) {
+  enter.hidden = !needsToken;
   signed.hidden = needsToken || !sessionStorage.getItem('token');
   text(name, isRestricted ? 'Signed in with a restricted token' : '');
   if (isRestricted) {
