@@ -17,7 +17,7 @@ import (
 func TestCommandsReportWarningsOnce(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	r := startCLI(t, clitest.WithFreePortFlags("dev")...)
-	expect := func(commandLine, warning string) {
+	expect := func(commandLine, warning string) (stdout string) {
 		t.Helper()
 		got := runCLI(t, append(strings.Fields(commandLine), "--yes", "--ops-url", "http://"+r.addrs.Ops)...)
 		isRight := got.Stderr == ""
@@ -27,6 +27,7 @@ func TestCommandsReportWarningsOnce(t *testing.T) {
 		if got.ExitCode != exitOK || !isRight {
 			t.Errorf("%s: got exit code %d and %q on standard error, want 0 and %q once", commandLine, got.ExitCode, got.Stderr, warning)
 		}
+		return got.Stdout
 	}
 	sell := func() string {
 		var order api.Reservation
@@ -45,7 +46,12 @@ func TestCommandsReportWarningsOnce(t *testing.T) {
 	cancelShipment := "reservation cancel-shipment " + id + " --all --idempotency-key label --happened-at " + api.TimeOf(time.Now()).String()
 	expect(cancelShipment, "")
 	expect(cancelShipment, replay)
-	expect("reservation return "+id+" --all --from unshipped", "")
+	for _, isRepeated := range []bool{false, true} {
+		got := expect("reservation return "+id+" --all --from unshipped", "")
+		if strings.Contains(got, "Nothing was changed") != isRepeated {
+			t.Errorf("the cancellation (repeated: %t) printed %q, want only a repeat to say that nothing was changed", isRepeated, got)
+		}
+	}
 	expect("reservation ship "+sell()+" --all", "")
 
 	for _, commandLine := range []string{

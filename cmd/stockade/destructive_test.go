@@ -36,6 +36,7 @@ func TestDestructiveCommandPreviews(t *testing.T) {
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+reservation.ID+"/confirm", "", nil)
 	expectRun(exitOK, "confirmed: 2 × demo", "buyer", "erase", "b17", "--dry-run")
 	expectRun(exitOK, "appears in 1 record ", "buyer", "erase", "b17", "--dry-run") // The first dry run erased nothing.
+	expectRun(exitOK, "may still be in the audit log", "buyer", "erase", "b18", "--dry-run")
 	expectRun(exitOK, "including 2 committed. Its stock and policy will be deleted permanently.", "sku", "delete", "demo", "--dry-run")
 	expectRun(exitOK, "The SKU was last requested", "sku", "delete", "demo", "--dry-run")
 	expectRun(exitOK, "The deletion will be rejected: SKU demo is not paused", "sku", "delete", "demo", "--dry-run")

@@ -71,16 +71,23 @@ func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (cli.Pr
 	if err != nil {
 		return cli.Preview{}, err
 	}
-	fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n", args[0], wording.Count(len(all), "record"))
+	if len(all) == 0 {
+		fmt.Fprintf(w, "Buyer %q has no reservations or receipts.\n", args[0])
+	} else {
+		fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n",
+			args[0], wording.Count(len(all), "record"))
+	}
 	for _, r := range all[max(0, len(all)-maxListed):] {
 		contents := strings.TrimSpace(cli.FormatCartLines(r.Lines) + " " + r.Reference)
 		fmt.Fprintf(w, "- %s, %s: %s\n", cli.FormatTimeAgo(r.CreatedAt, now), r.Status, contents)
 	}
+	fmt.Fprintln(w, "The ID may still be in the audit log or count toward a per-buyer limit. Erasure also removes it there.")
 	return cli.Preview{Phrase: "erase " + args[0], Document: api.ReservationPage{Data: all}}, nil
 }
 
 func showBuyerErasureResult(w io.Writer, e *api.ErasedBuyer) {
-	fmt.Fprintf(w, "Erased the buyer ID from %s (reservations and receipts)\n", wording.Count(e.Erased, "record"))
+	fmt.Fprintf(w, "Erased the buyer ID from %s (reservations and receipts), and from any audit log entries and limits\n",
+		wording.Count(e.Erased, "record"))
 	if len(e.Silent) > 0 {
 		fmt.Fprintf(w, "No response from these nodes: %s. Their audit logs may still contain the ID. Run the command again when they are back.\n", strings.Join(e.Silent, ", "))
 	}

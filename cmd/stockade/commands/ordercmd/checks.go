@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,13 +25,19 @@ const (
 // orderCheck is what a command has found out before an action on an order. A failed read never prevents the action.
 type orderCheck struct {
 	includedInCount cli.ChangeWarning
-	lastCount       *api.LastCount // It is set only for a movement without a time.
+	lastCount       *api.LastCount   // It is set only for a movement without a time.
+	order           *api.Reservation // It is set only for an action on the whole order.
+}
+
+// isUnchanged reports whether an action on the whole order has found no units to move. result is its response.
+func (c *orderCheck) isUnchanged(result *api.Reservation) bool {
+	return c.order != nil && slices.Equal(c.order.Lines, result.Lines) && slices.Equal(c.order.Shipped, result.Shipped)
 }
 
 // checkOrderAction reads what the response to an action does not show. lines is nil for the whole order.
 func checkOrderAction(cmd *cobra.Command, targets []string, id string, body any, lines []api.Line) (check orderCheck) {
 	happenedAt, changesOnHand := movementOf(body)
-	if !changesOnHand || happenedAt == 0 && cli.WantsJSON(cmd) {
+	if cli.WantsJSON(cmd) && (!changesOnHand || happenedAt == 0) {
 		return check
 	}
 	if lines == nil {
@@ -38,6 +45,7 @@ func checkOrderAction(cmd *cobra.Command, targets []string, id string, body any,
 		if err != nil {
 			return check
 		}
+		check.order = &order
 		lines = order.Lines
 		if _, ships := body.(api.ShipRequest); ships && order.Unshipped != nil {
 			lines = order.Unshipped
@@ -45,6 +53,9 @@ func checkOrderAction(cmd *cobra.Command, targets []string, id string, body any,
 		if takesShippedUnits(body) && !warnings.HasShippedUnits(&order) {
 			return check
 		}
+	}
+	if !changesOnHand {
+		return check
 	}
 	last := readLastCount(cmd, lines)
 	if happenedAt == 0 {

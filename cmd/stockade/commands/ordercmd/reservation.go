@@ -188,7 +188,9 @@ func withOrderAction(cmd *cobra.Command, allUsage string, buildBody func([]api.L
 				r.Unshipped = nil
 			}
 			showReservation(w, r)
-			if check.lastCount != nil {
+			if check.isUnchanged(r) {
+				fmt.Fprint(w, "\nNothing was changed, because the order had no units to which this command applies.\n")
+			} else if check.lastCount != nil {
 				fmt.Fprintf(w, "\n%s\n", cli.DescribeLastCount(check.lastCount))
 			}
 		})
