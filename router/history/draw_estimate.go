@@ -14,6 +14,9 @@ import (
 // In a draw, buyers whose turn comes after the sellout see that the SKU is gone, and send no request. Turns are random,
 // so the buyers before the sellout are a sample from which this file estimates the demand of the others.
 
+// minDrawSample is the number of reservations that an estimate needs. With fewer, it mostly reflects the luck of the buyers.
+const minDrawSample = 10
+
 // Draw is the schedule of a draw. The zero value means no draw.
 type Draw struct {
 	StartMillis int64 `json:"t,omitempty"` // The start in Unix milliseconds.
@@ -102,6 +105,9 @@ func estimateFromRows(schedule Draw, rows []Row) DrawEstimate {
 	if firstMinute := roundDown(draw.From, secondsPerMinute); !hasRowsPerSecond(rows, firstMinute) {
 		reserved += reservedIn(rows, Period{firstMinute, draw.From}) // A row per minute can begin before the draw.
 	}
+	if sampleSize(rows, reserved) < minDrawSample {
+		return DrawEstimate{}
+	}
 	// Only the second of the sellout is known, so assume the middle of its part within the draw.
 	length := float64(schedule.Seconds)
 	elapsed := time.Unix(soldOutAt, 0).Sub(time.UnixMilli(schedule.StartMillis)).Seconds()
@@ -123,6 +129,19 @@ func reservedIn(rows []Row, period Period) (units int64) {
 		}
 	}
 	return units
+}
+
+// sampleSize returns an upper bound for the reservations that have taken the reserved units. It counts the responses of all
+// rows, because they have the time of another clock than the sellout. A node that crashes can lose its response counts.
+func sampleSize(rows []Row, reserved int64) int64 {
+	var accepted int64
+	for i := range rows {
+		accepted += rows[i].Responses[codeOK]
+	}
+	if accepted == 0 {
+		return reserved
+	}
+	return min(accepted, reserved)
 }
 
 // hasRowsPerSecond reports whether a minute still has separate rows for its seconds.

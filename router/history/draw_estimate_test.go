@@ -51,7 +51,10 @@ func TestDrawEstimateWithOtherSales(t *testing.T) {
 		"a sale after the draw":    {[]Row{{At: 680, Reserved: 99}, sellOut}, 580},
 		"a sale on the minute":     {[]Row{{At: 600, Reserved: 99}, sellOut}, 580},
 		"a row per minute":         {[]Row{{At: 600, Reserved: 10, SoldOutAt: 650}}, 580},
-		"the last second":          {[]Row{{At: 679, Reserved: 1, SoldOutAt: 679}}, 1},
+		"the last second":          {[]Row{{At: 679, Reserved: 10, SoldOutAt: 679}}, 1},
+		"few units":                {[]Row{{At: 650, Reserved: 9, SoldOutAt: 650}}, 0},
+		"few reservations":         {[]Row{sellOut, {At: 650, Responses: ResponseCounts{codeOK: 9}}}, 0},
+		"enough reservations":      {[]Row{sellOut, {At: 651, Responses: ResponseCounts{codeOK: 10}}}, 580},
 		"no sellout":               {[]Row{{At: 650, Reserved: 10}}, 0},
 		"a sellout after the draw": {[]Row{{At: 660, Reserved: 10, SoldOutAt: 680}}, 0},
 	} {
