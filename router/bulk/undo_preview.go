@@ -28,6 +28,18 @@ func (u *reversal) changesSKU() bool {
 	return c.Policy != nil || c.Paused != nil || c.RevertedUnits != 0 || c.Delete
 }
 
+// isPartial reports whether the undo of a rejected SKU still changes something. stepErr is the rejection that the stored step
+// has found, whose part the change omits. Without it, the planner has rejected the change, but the stock and the policy are
+// reverted separately.
+func (u *reversal) isPartial(stepErr error) bool {
+	c := &u.change
+	if stepErr == nil {
+		return c.Policy != nil && c.RevertedUnits != 0
+	}
+	changesPause := c.Paused != nil && *c.Paused != u.stock.Anchor.Policy.Paused
+	return c.Policy != nil || c.RevertedUnits != 0 || changesPause
+}
+
 // shortfall returns the units that are missing after the undo, because it removes them or has already removed them.
 func (u *reversal) shortfall(p *plan.Plan) int64 {
 	stillMissing := min(u.earlierShortfall, p.Before.Shortfall())
@@ -92,6 +104,9 @@ func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i
 		}
 		if err != nil {
 			p.progress.addError(sku, err)
+			if u != nil && u.isPartial(errs[i]) {
+				p.progress.Result.PartlyReverted++
+			}
 		} else {
 			p.progress.addDone(sku, u != nil && u.changesSKU())
 		}

@@ -15,19 +15,20 @@ export async function confirmUndo(id, description, apply) {
   if (document.querySelector('dialog[open]')) return; // The user clicked twice, or has moved on.
   const objections = objectionList();
   objections.show(preview.objections);
+  const canUndo = hasEffect(preview);
   ask({
-    title: 'Undo this change?',
+    title: canUndo ? 'Undo this change?' : 'This change can’t be undone',
     text: description,
     fields: [
       el('p', {}, describeEffect(preview)),
-      saleNotice(preview),
+      canUndo ? saleNotice(preview) : null,
       objections.element,
       ...warningsOf(preview).map(openingNotice),
       shortfallNotice(preview),
       preorderNotice(preview),
       rejectionNotice(preview),
     ],
-    send: 'Undo change',
+    send: canUndo ? 'Undo change' : undefined,
     danger: Boolean(preview.warning) || preview.goes_on_sale.skus > 0 || preview.deleted > 0 || preview.shortfall > 0,
     done() {
       objections.requireAll();
@@ -36,10 +37,14 @@ export async function confirmUndo(id, description, apply) {
   });
 }
 
-function describeEffect({changed, same, deleted = 0}) {
+// hasEffect reports whether an undo can do anything. If SKUs need no change, it still completes an earlier attempt.
+const hasEffect = ({changed, same, partly_reverted: partlyReverted = 0, retryable = 0}) => changed + same + partlyReverted + retryable > 0;
+
+function describeEffect({changed, same, deleted = 0, partly_reverted: partlyReverted = 0}) {
   const sentences = [
     deleted > 0 && `${units(deleted, 'SKU')} that the import created will be deleted.`,
     changed > deleted && `${units(changed - deleted, 'SKU')} will be reverted.`,
+    partlyReverted > 0 && `${units(partlyReverted, 'SKU')} will be partly reverted.`,
     same > 0 && `${units(same, 'SKU')} ${same === 1 ? 'needs' : 'need'} no change.`,
   ];
   return sentences.filter(Boolean).join(' ') || 'No SKU can be reverted.';
