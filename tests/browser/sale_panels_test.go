@@ -43,18 +43,19 @@ func (b *browser) checkDrawsPanel() {
 
 // checkDrawEstimate sells all ten units after an eighth of the turns, so the other buyers wanted about 70.
 func (b *browser) checkDrawEstimate() {
-	for i := 0; ; i++ {
+	for i, sold := 0, 0; sold < 10; i++ {
 		var availability struct{ Status string }
 		b.callAPI("GET", fmt.Sprintf("%s/v1/skus/shoe-42/availability?buyer_id=b%d", b.dataURL, i), "", &availability)
 		if availability.Status != "not_open" && availability.Status != "ended" { // A turn can lie after the early end.
-			b.mustBuy(fmt.Sprintf(`{"sku":"shoe-42","quantity":10,"buyer_id":"b%d"}`, i))
-			break
+			b.mustBuy(fmt.Sprintf(`{"sku":"shoe-42","quantity":1,"buyer_id":"b%d"}`, i))
+			sold++
 		}
 	}
 	b.waitForText("The reports estimate the demand missed in draws.")
-	b.visit("/#/totals", `/^(6\d|70) \(estimate\)$/.test(document.querySelector('.totals tbody tr').cells[3].textContent)`)
-	b.screenshotPage("light-estimate-totals")
-	b.visit("/#/after/shoe-42", `/Missed demand \(estimate\)(6\d|70)R/.test(document.querySelector('.facts').textContent)`)
+	b.visit("/#/totals", `/\tNone counted\t(6\d|70)\t/.test(document.querySelector('.totals tbody tr').innerText)`)
+	b.waitForText("Missed demand in draw (estimate)") // The workbook has the same two columns.
+	b.checkViewModes("estimate-totals")
+	b.visit("/#/after/shoe-42", `/Missed demandNone countedMissed demand in draw \(estimate\)(6\d|70)R/.test(document.querySelector('.facts').textContent)`)
 	b.screenshotPage("light-estimate")
 }
 

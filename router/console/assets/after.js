@@ -8,7 +8,7 @@ import {exportButton} from './export.js';
 import {combineCoverage, incompleteNotice, isIncomplete} from './incomplete.js';
 import {findGroup, groupReportLink} from './limit-group.js';
 import {menu} from './menu.js';
-import {describeMissedDemand, explainEstimate, isEstimate, missedDemand} from './missed-demand.js';
+import {ESTIMATE_NAME, describeEstimate, describeMissedDemand, estimatedDemand, explainEstimate, missedDemand} from './missed-demand.js';
 import {LONG_TIMEOUT, pageReader} from './page-reads.js';
 import {serverNow} from './server-clock.js';
 import {parts} from './stock.js';
@@ -169,10 +169,11 @@ export function after(name) {
     const step = duration(1000 * h.step_seconds);
     const most = h.data.reduce((a, b) => (b.held > a.held ? b : a));
     const totals = {...h, missed_demand: sum(missedDemand)};
-    const missed = isEstimate(totals) ? ['Missed demand (estimate)', count(missedDemand(totals))] : ['Missed demand', describeMissedDemand([totals])];
+    const missed = [['Missed demand', describeMissedDemand([totals])]];
+    if (estimatedDemand(totals) > 0) missed.push([ESTIMATE_NAME, describeEstimate([totals])]);
     text(estimate, explainEstimate(totals));
     estimate.hidden = !estimate.textContent;
-    const rows = sku?.components ? [missed] : [['Units sold', count(sum((r) => r.sold))], missed,
+    const rows = sku?.components ? missed : [['Units sold', count(sum((r) => r.sold))], ...missed,
       ['Reserved now', reservedNow], ['Released', count(sum((r) => r.freed))],
       ['Returned or canceled', count(sum((r) => r.returned ?? 0))], ['Available now', availableNow],
       [`Peak reserved per ${h.step_seconds === 1 ? 'second' : step}`, count(most.held)]];

@@ -1,20 +1,26 @@
-// Missed demand, which the sales reports share.
+// Missed demand, which the sales reports share. The count and the estimate have the same names as in the workbooks.
 import {count, units} from './ui.js';
 
 /** @typedef {{missed_demand: number, estimated_missed_demand?: number, sold_out_at?: string}} Totals
  *   The totals of a SKU, a summary or a row of a history. */
 
-// missedDemand returns the count or a draw's estimate, whichever is higher. Their sum could include a buyer twice.
-export const missedDemand = (/** @type {Totals} */ totals) => Math.max(totals.missed_demand, totals.estimated_missed_demand ?? 0);
+export const ESTIMATE_NAME = 'Missed demand in draw (estimate)';
 
-export const isEstimate = (/** @type {Totals} */ totals) => missedDemand(totals) > totals.missed_demand;
+export const missedDemand = (/** @type {Totals} */ totals) => totals.missed_demand;
+
+export const estimatedDemand = (/** @type {Totals} */ totals) => totals.estimated_missed_demand ?? 0;
 
 // describeMissedDemand returns the sum of some totals as text. After a sellout, a count of zero proves nothing, because
 // buyers who see "Sold out" send no request.
 export function describeMissedDemand(/** @type {Totals[]} */ all) {
   const sum = all.reduce((total, totals) => total + missedDemand(totals), 0);
-  if (all.some(isEstimate)) return `${count(sum)} (estimate)`;
-  return sum === 0 && all.some((totals) => totals.sold_out_at) ? 'Unknown' : count(sum);
+  return sum === 0 && all.some((totals) => totals.sold_out_at) ? 'None counted' : count(sum);
+}
+
+// describeEstimate returns the sum of the estimates of some totals as text.
+export function describeEstimate(/** @type {Totals[]} */ all) {
+  const sum = all.reduce((total, totals) => total + estimatedDemand(totals), 0);
+  return sum === 0 ? '–' : count(sum);
 }
 
 // explainEstimate says where the estimate of a SKU comes from. It returns an empty string if there is no estimate.

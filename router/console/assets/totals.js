@@ -6,16 +6,17 @@ import {exportButton} from './export.js';
 import {incompleteNotice, isIncomplete} from './incomplete.js';
 import {findGroup, groupSaleLink, matchesSearch} from './limit-group.js';
 import {live} from './live.js';
-import {describeMissedDemand, missedDemand} from './missed-demand.js';
+import {ESTIMATE_NAME, describeEstimate, describeMissedDemand, estimatedDemand, missedDemand} from './missed-demand.js';
 import {pageReader} from './page-reads.js';
 import {loadSalesReport} from './sales-report.js';
 import {sortableColumns} from './sorting.js';
 import {describeRange, timeRange} from './time-range.js';
 
 const SHOWN = 100; // rows, until more are asked for
+const ESTIMATE_COLUMN = {name: ESTIMATE_NAME, key: 'estimated_missed_demand', of: estimatedDemand, describe: describeEstimate, sum: true};
 const COLUMNS = [
   {name: 'SKU', key: 'sku', of: (s) => s.position ?? s.sku}, {name: 'Units sold', key: 'sold', of: (s) => s.sold, sum: true}, {name: 'Sold out at', key: 'sold_out_at', of: (s) => s.sold_out_at ?? null, time: true},
-  {name: 'Missed demand', key: 'missed_demand', of: missedDemand, describe: describeMissedDemand, sum: true}, {name: 'Rejected: other', key: 'rejected', of: (s) => s.refused_other, sum: true},
+  {name: 'Missed demand', key: 'missed_demand', of: missedDemand, describe: describeMissedDemand, sum: true}, ESTIMATE_COLUMN, {name: 'Rejected: other', key: 'rejected', of: (s) => s.refused_other, sum: true},
   {name: 'Released', key: 'released', of: (s) => s.freed, sum: true}, {name: 'Available now', key: 'available', of: (s) => (isTracked(s) ? s.available ?? 0 : null), sum: true, stock: true},
   {name: 'Returned or canceled', key: 'returned', of: (s) => s.returned ?? 0, sum: true},
 ];
@@ -30,7 +31,8 @@ function cellText(column, s) {
 const sum = (all, of) => all.reduce((n, s) => n + of(s), 0);
 
 // inShort is the sentence of all SKUs together.
-const inShort = (/** @type {object[]} */ all) => `${units(sum(all, (s) => s.sold))} sold, ${count(all.filter((s) => s.sold_out_at).length)} of ${units(all.length, 'SKU')} sold out. Missed demand: ${describeMissedDemand(all).toLowerCase()}.`;
+const inShort = (/** @type {object[]} */ all) => `${units(sum(all, (s) => s.sold))} sold, ${count(all.filter((s) => s.sold_out_at).length)} of ${units(all.length, 'SKU')} sold out. Missed demand: ${describeMissedDemand(all).toLowerCase()}.` +
+  (all.some(estimatedDemand) ? ` ${ESTIMATE_NAME}: ${describeEstimate(all)}.` : '');
 
 // matchingRows returns the rows of a report that a search finds. For a limit group, these are exactly its SKUs, with their
 // position in the order of sizes.
@@ -64,7 +66,7 @@ export function totals() {
   const card = el('div.card', {hidden: true}, el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Sales by SKU'}, table), more);
   const show = (sort) => {
     const place = new Map([...rows.kept?.keys() ?? []].map((sku) => [sku, [...rows.children].indexOf(rows.kept.get(sku).element)]));
-    const order = (a, b) => sorting.compare(a, b) || b.sold - a.sold;
+    const order = (a, b) => sorting.compare(a, b) || estimatedDemand(b) - estimatedDemand(a) || b.sold - a.sold;
     all.sort(sort ? order : (a, b) => (place.get(a.sku) ?? most) - (place.get(b.sku) ?? most));
     keyed(rows, all.slice(0, most), (s) => s.sku, ({sku}) => {
       const [name, ...cells] = COLUMNS.map((_, i) => el(i ? 'td' : 'small.note'));
@@ -74,6 +76,8 @@ export function totals() {
       }};
     });
     foot.replaceChildren(...COLUMNS.map((c, i) => el('td', {}, i ? (c.sum ? c.describe?.(all) ?? count(sum(all, c.of)) : '') : 'Total')));
+    const hasEstimate = all.some(estimatedDemand);
+    for (const row of table.rows) row.cells[COLUMNS.indexOf(ESTIMATE_COLUMN)].hidden = !hasEstimate;
     [card.hidden, more.hidden] = [!all.length, all.length <= most];
   };
   // showMatches shows the part of the report that the search finds.
@@ -128,7 +132,7 @@ export function totals() {
     element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Reports'), search, refresh, el('button', {onclick: () => print()}, 'Print'), save), el('div.period', {}, range.element, period), incomplete.element, ofGroup, lead, card,
       el('p.note.aside', {}, 'By default, the SKUs with the most missed demand come first. Missed demand counts the cart lines and purchase tokens ' +
         'that were rejected for lack of stock. Visitors who stay in a waiting room or join a waitlist are not counted. ' +
-        'If a SKU sold out in a draw, the figure is an estimate of the units that buyers with a later turn missed. ' +
+        'If a SKU sold out in a draw with at least 10 reservations, a further column estimates the units that buyers with a later turn missed. ' +
         '“Rejected: other” counts requests. “Released” counts units that were reserved but not bought. “Returned or canceled” counts returns, exchanges and canceled paid orders, which do not reduce “Units sold”. ' +
         'Sales of bundles are counted under their components. SKUs without requests, sales or returns are listed only in the report of a limit group.')),
   };
