@@ -1,5 +1,6 @@
 // The buyers of the orders that a search has found, with their limits and the actions for them. IDs that differ in letter
 // case belong to different buyers, so everything here uses only an order's exact buyer ID.
+import {groupListLink} from './limit-group.js';
 import {ask, count, el, json, newKey, request, say, skuLink, skuPath, units} from './ui.js';
 
 const MAX_BUYERS = 12;
@@ -27,10 +28,32 @@ function unknownSpellingCard(orderCount, searched) {
       'To see that buyer’s limits or erase their data, search for the exact buyer ID from your store’s records.'));
 }
 
+// erasureWithoutOrders offers to erase a searched text that no listed order has as its buyer ID. The audit log and the limits
+// can keep an ID for longer than the orders do.
+export function erasureWithoutOrders(searched, onChange) {
+  return el('p.actions.as-staff', {},
+    el('span.note', {}, 'If you searched for a buyer ID, it may still be in the audit log or count toward a limit.'),
+    el('button', {onclick: () => askErase(searched, [], onChange)}, 'Erase this buyer ID'));
+}
+
+// readLimit returns a buyer's use of a SKU's limit, with the SKU's limit group. It returns nothing if the SKU has no limit.
+async function readLimit(sku, buyer) {
+  const limit = await json('GET', limitPath(sku, buyer));
+  if (!limit.max_per_buyer) return undefined;
+  const {limit_group: group} = await json('GET', skuPath(sku));
+  return {...limit, group};
+}
+
+// distinctLimits returns one limit for the SKUs of a limit group, unless their limits differ.
+function distinctLimits(limits) {
+  const keyOf = (limit) => JSON.stringify(limit.group ? [limit.group, limit.max_per_buyer] : limit.sku);
+  return [...new Map(limits.map((limit) => [keyOf(limit), limit])).values()];
+}
+
 async function buyerCard(buyer, orders, onChange) {
   const skus = new Set(orders.flatMap((order) => order.lines.map((line) => line.sku)));
-  const reads = [...skus].slice(0, MAX_SKUS_PER_BUYER).map((sku) => json('GET', limitPath(sku, buyer)));
-  const limits = (await Promise.allSettled(reads)).map((read) => read.value).filter((limit) => limit?.max_per_buyer);
+  const reads = [...skus].slice(0, MAX_SKUS_PER_BUYER).map((sku) => readLimit(sku, buyer));
+  const limits = distinctLimits((await Promise.allSettled(reads)).map((read) => read.value).filter(Boolean));
   const erase = el('button.as-staff.danger', {onclick: () => askErase(buyer, orders, onChange)}, 'Erase personal data');
   return el('section.story.card', {},
     el('p.actions', {}, el('b', {}, buyer), erase),
@@ -41,17 +64,18 @@ function limitLine(buyer, limit, onChange) {
   const remaining = Math.max(0, limit.max_per_buyer - limit.counted);
   const reset = el('button.as-staff', {onclick: () => askReset(buyer, limit, onChange)}, 'Reset limit');
   return el('p.actions', {},
-    el('a', {href: skuLink(limit.sku)}, limit.sku),
+    limit.group ? el('a', {href: groupListLink(limit.group)}, `Limit group ${limit.group}`) : el('a', {href: skuLink(limit.sku)}, limit.sku),
     `Per-buyer limit: ${count(limit.counted)} of ${count(limit.max_per_buyer)} used, ${count(remaining)} remaining`,
     limit.counted ? reset : null);
 }
 
 function askReset(buyer, limit, onChange) {
   const allowed = units(limit.max_per_buyer, 'more unit');
+  const scope = limit.group ? `all SKUs in the limit group ${limit.group}` : limit.sku;
   const headers = {'Idempotency-Key': newKey()};
   ask({
     title: `Reset the limit for ${buyer}?`,
-    text: `Earlier orders stop counting toward this buyer’s limit for ${limit.sku}, so the buyer can buy up to ${allowed}. ` +
+    text: `Earlier orders stop counting toward this buyer’s limit for ${scope}, so the buyer can buy up to ${allowed}. ` +
       'Other buyers are not affected.',
     send: 'Reset',
     async done() {
@@ -65,7 +89,7 @@ function askReset(buyer, limit, onChange) {
 function askErase(buyer, orders, onChange) {
   ask({
     title: `Erase personal data for ${buyer}?`,
-    text: 'The buyer ID is removed from all orders that have exactly this spelling, and the buyer’s limits are reset. ' +
+    text: 'The buyer ID is removed from all orders and audit log entries that have exactly this spelling, and the buyer’s limits are reset. ' +
       'The orders are kept. This can’t be undone.',
     send: 'Erase permanently',
     danger: true,
@@ -80,6 +104,8 @@ function askErase(buyer, orders, onChange) {
       }
       if (erased > 0) {
         say(`Personal data erased for ${buyer}.`);
+      } else if (orders.length === 0) {
+        say(`No order had the buyer ID “${buyer}”. It was erased from the audit log and the limits, if they had it.`);
       } else {
         say(`No orders were changed, because none has the buyer ID “${buyer}”. It may have been erased already.`, true);
       }

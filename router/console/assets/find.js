@@ -1,8 +1,8 @@
 // What became of an order, or of all that somebody has asked for, as a line in time: for those who answer the phone.
 import {ask, attempt, duration, el, field, json, say, skuLink, skuPath, stamp, text, units} from './ui.js';
 import {orderBadge} from './badges.js';
-import {buyerCards, hasUnknownSpelling} from './buyers.js';
-import {linesToPack} from './fulfillment.js';
+import {buyerCards, erasureWithoutOrders, hasUnknownSpelling} from './buyers.js';
+import {linesToPack, orderHistory} from './fulfillment.js';
 import {live} from './live.js';
 import {pageReader} from './page-reads.js';
 import {lines, preorders} from './preorders.js';
@@ -81,6 +81,7 @@ export function find(/** @type {string} */ asked = '') {
     text(found, !list.length ? `No orders found for “${who}”. The order may still be valid. Try the exact buyer ID or the reservation ID, and check your store’s records.${older}`
       : partly ? `No exact match for “${who}”. Showing partial matches.${cut}` : `${units(list.length, 'order')} found: ${sum('reserved')} reserved, ${sum('confirmed')} sold.${cut}`);
     if (hint.length) found.append(' ', ...hint);
+    if (!list.some((r) => r.id === who.toLowerCase() || (!partly && r.buyer_id === who))) stories.append(erasureWithoutOrders(who, again));
     if (!partly) people.replaceChildren(...await buyerCards(list, who, again));
   };
   const again = () => attempt(button, look, (message) => text(found, message));
@@ -102,22 +103,25 @@ function story(r, again) {
   const [end, expires] = [Date.parse(r.ended_at), Date.parse(r.expires_at)];
   const sold = r.status === 'confirmed';
   const toPack = linesToPack(r);
-  const hasUnits = r.lines.some((l) => l.quantity);
+  const {ordered, canceled, returned} = sold ? orderHistory(r) : {ordered: r.lines.filter((l) => l.quantity), canceled: [], returned: []};
   const steps = [
     [r.created_at, r.status === 'waiting' ? 'Joined the waitlist' : sold && end === expires ? 'Reserved' : `Reserved until ${stamp(r.expires_at)}`, r.revision ? ' (modified later)' : ''],
     r.status === 'expired' && [r.ended_at, el('b', {}, 'Expired without confirmation.'), ' The units were released. If the customer was charged, your store either never confirmed the reservation or tried to confirm it too late.'],
     r.status === 'canceled' && [r.ended_at, el('b', {}, 'Canceled.'), ' The units were released.'],
     sold && [r.ended_at, el('b', {}, end > expires ? 'Confirmed after expiry (late payment accepted)' : 'Confirmed')],
     r.ready_at && [r.ready_at, 'All items in stock'], r.backordered && [null, 'Backordered: ', ...lines(r.backordered)],
-    r.shipped && [null, el('b', {}, 'Shipped: '), ...lines(r.shipped)], r.returned && [null, el('b', {}, 'Returned or exchanged: '), ...lines(r.returned)],
+    r.shipped && [null, el('b', {}, 'Shipped: '), ...lines(r.shipped)],
+    canceled.length && [null, el('b', {}, 'Canceled or exchanged: '), ...lines(canceled)],
+    returned.length && [null, el('b', {}, 'Returned: '), ...lines(returned)],
     toPack.length && [null, el('b', {}, 'Left to pack: '), ...lines(toPack)],
   ].filter(Boolean);
   const free = r.status === 'waiting' || (r.status === 'reserved' && expires > serverNow()) ? el('button.as-staff', {onclick: () => release(r, r.lines[0].sku, again)}, 'Release') : null;
   const buyer = hasUnknownSpelling(r) ? 'Buyer ID spelled differently' : r.buyer_id;
   const identifiers = [buyer, r.reference && r.id].filter(Boolean).join(' · ');
   return el('section.story.card', {}, el('div.title', {}, el('h2', {}, r.reference ?? r.id), orderBadge(r), free),
-    identifiers ? el('p.note', {}, identifiers) : null, hasUnits ? el('p', {}, ...lines(r.lines)) : null,
-    el('ol', {}, ...steps.map(([at, ...what]) => el('li', {}, el('span.note', {}, at ? stamp(at) : '–'), el('span', {}, ...what)))));
+    identifiers ? el('p.note', {}, identifiers) : null, ordered.length ? el('p', {}, sold ? el('b', {}, 'Ordered: ') : null, ...lines(ordered)) : null,
+    el('ol', {}, ...steps.map(([at, ...what]) => el('li', {}, el('span.note', {}, at ? stamp(at) : '–'), el('span', {}, ...what)))),
+    sold ? el('p.note', {}, 'Cancellations, shipments and returns are made in your store’s own system.') : null);
 }
 
 // release gives the units of a reservation back, after a question.

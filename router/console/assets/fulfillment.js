@@ -1,7 +1,7 @@
 // How much of a confirmed order is left to ship.
 
 /** @typedef {{sku: string, quantity: number}} Line */
-/** @typedef {{status: string, lines: Line[], shipped?: Line[], unshipped?: Line[], backordered?: Line[], untracked?: string[]}} Order */
+/** @typedef {{status: string, lines: Line[], shipped?: Line[], unshipped?: Line[], returned?: Line[], backordered?: Line[], untracked?: string[]}} Order */
 
 const FULFILLMENT = {
   unshipped: {label: 'Unshipped', tone: 'info'},
@@ -25,10 +25,32 @@ export function fulfillmentStatus(/** @type {Order} */ order) {
   return goodsIn(order, order.shipped).length > 0 ? FULFILLMENT.partlyShipped : FULFILLMENT.unshipped;
 }
 
+const unitsBySKU = (/** @type {Line[]} */ lines = []) => new Map(lines.map((line) => [line.sku, line.quantity]));
+
+// orderHistory returns the lines that a confirmed order has had, and those that were canceled before or returned after their
+// shipment. The API's "returned" is the sum of those two, and its "lines" exclude that sum.
+export function orderHistory(/** @type {Order} */ order) {
+  const remaining = unitsBySKU(order.lines);
+  const shipped = unitsBySKU(order.shipped);
+  const unshipped = unitsBySKU(order.unshipped);
+  const removed = unitsBySKU(order.returned);
+  const history = {ordered: [], canceled: [], returned: []};
+  for (const sku of new Set([...remaining.keys(), ...removed.keys()])) {
+    const of = (/** @type {Map<string, number>} */ units) => units.get(sku) ?? 0;
+    const withBuyer = of(remaining) - of(unshipped);
+    const returned = of(shipped) - withBuyer;
+    const canceled = of(removed) - returned;
+    for (const [kind, quantity] of Object.entries({ordered: of(remaining) + of(removed), canceled, returned})) {
+      if (quantity > 0) history[kind].push({sku, quantity});
+    }
+  }
+  return history;
+}
+
 // linesToPack returns the unshipped goods of an order that are not backordered.
 export function linesToPack(/** @type {Order} */ order) {
   if (order.status !== 'confirmed') return [];
-  const backordered = new Map(order.backordered?.map((line) => [line.sku, line.quantity]));
+  const backordered = unitsBySKU(order.backordered);
   return goodsIn(order, order.unshipped)
     .map(({sku, quantity}) => ({sku, quantity: quantity - (backordered.get(sku) ?? 0)}))
     .filter((line) => line.quantity > 0);
