@@ -16,8 +16,8 @@ const done = {
   restock: (n) => [`Restocked ${units(n.detail?.quantity ?? 0)}`],
   adjust: (n) => [`Adjusted stock by ${count(n.detail?.delta ?? 0)}${shortfallNote(n.detail)}`], count: (n) => [`Counted ${units(n.detail?.counted ?? 0)}`],
   move: (n) => [`Moved ${units(n.detail?.quantity ?? 0)} to ${n.detail?.to_sku}`],
-  put_sku: (n) => [n.before || (n.detail && n.detail.on_hand === undefined) ? updatedPolicy(n) : 'Created'], patch_sku: (n) => [updatedPolicy(n)], release: () => ['Released a reservation'],
-  reset_buyer: () => ['Reset a buyer’s limit'], ship_sku: () => ['Marked as shipped'], import_skus: (n) => [`Imported ${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')}${n.detail?.delivery ? ` (restock ${n.detail.delivery})` : ''}${shippedNote(n.detail)}${rejectedNote(n.detail)}`], counts_batch: (n) => [`Counted ${units((n.detail?.counts ?? 0) - (n.detail?.refused ?? 0), 'SKU')}${rejectedNote(n.detail)}`],
+  put_sku: (n) => [n.before || (n.detail && n.detail.on_hand === undefined) ? updatedPolicy(n) : created(n)], patch_sku: (n) => [updatedPolicy(n)], release: () => ['Released a reservation'],
+  reset_buyer: () => ['Reset a buyer’s limit'], ship_sku: () => ['Marked as shipped'], import_skus: (n) => [imported(n.detail) + shippedNote(n.detail) + rejectedNote(n.detail)], counts_batch: (n) => [`Counted ${units((n.detail?.counts ?? 0) - (n.detail?.refused ?? 0), 'SKU')}${rejectedNote(n.detail)}`],
   reset_buyers: (n) => [`Reset all buyers’ limits${n.detail?.limit_group ? ` (limit group ${n.detail.limit_group})` : ''}`],
   clear_waitlist: (n) => [`Cleared the waitlist${n.detail?.canceled ? ` (${entryCount(n.detail.canceled)})` : ''}`],
   change_skus: (n) => [many(n) + rejectedNote(n.detail)], undo_change: (n) => [`Undo: ${many(n)}${rejectedNote(n.detail)}`],
@@ -26,6 +26,7 @@ const done = {
   handoff_shard: (n) => [`Transferred leadership of shard ${n.target.shard}`], put_token: (n) => [`${n.after?.name ? 'Created' : n.unknown || n.replayed ? 'Created or updated' : 'Updated'} token ${n.target.token}`], revoke_token: (n) => [`Revoked token ${n.target.token}`],
   delete_sku: () => ['Deleted'], erase_buyer: () => ['Erased a buyer’s personal data'], set_returns_for: (n) => [`Set the return window to ${duration(1000 * n.detail.seconds)}`], split_cluster: () => ['Split the cluster'], upgrade_cluster: () => ['Finalized the upgrade'],
   reenter: (n) => [`Submitted ${units(n.detail?.orders ?? 0, 'order')} for re-entry`],
+  reenter_stock: () => ['Re-entered stock changes'], reenter_erasures: () => ['Repeated erasures'],
   set_reentry_status: (n) => [n.detail?.complete ? 'Completed the re-entry' : 'Marked the re-entry as incomplete'],
   advance_time: (n) => [n.detail?.seconds ? `Moved shard time forward by ${duration(1000 * n.detail.seconds)}` : 'Checked shard time, which did not lag'],
   postpone_upgrade: (n) => [`Postponed the finalizing of the upgrade${n.detail?.way_back_until ? ` until ${stamp(n.detail.way_back_until)}` : ''}`],
@@ -48,6 +49,20 @@ function rejectedNote(detail) {
 
 const changes = (n) => rulesInWords(Object.fromEntries(Object.keys({...n.before, ...n.after}).filter((k) => k !== 'version').map((k) => [k, n.after?.[k] ?? null])));
 const updatedPolicy = (n) => (changes(n) ? `Updated policy (${changes(n)})` : 'Updated policy');
+
+// created names the initial stock of a SKU that has its own.
+function created({after, detail}) {
+  const sku = after ?? detail ?? {};
+  const hasStock = sku.on_hand !== undefined && sku.tracked !== false && !sku.components;
+  return hasStock ? `Created with ${units(Math.max(0, sku.on_hand))}` : 'Created';
+}
+
+// imported says what kind of import an entry is. The Restock dialog also sends an import.
+function imported({created: createdCount = 0, changed = 0, delivery, inventory_count: isCount} = {}) {
+  const skus = units(createdCount + changed, 'SKU');
+  if (delivery) return `Restocked ${skus} (${delivery})`;
+  return `${isCount ? 'Counted' : 'Imported'} ${skus}`;
+}
 
 // many says what was done with one SKU or many by one request.
 function many({detail: d}) {
@@ -75,10 +90,10 @@ function ownEffect(n) {
   if (n.operation === 'put_token') return n.unknown ? '' : tokenSettings(n);
   if (n.sku_uncertain) return 'May not have included this SKU';
   if (!n.after || !['import_skus', 'counts_batch', 'undo_change'].includes(n.operation)) return ''; // the event says it all
-  const {on_hand: onHand, ...rules} = n.after;
+  const {on_hand: onHand, received, ...rules} = n.after;
   const was = n.before?.on_hand === undefined || n.before.on_hand === onHand ? '' : `${count(n.before.on_hand)} → `;
   const stock = onHand !== undefined && (n.operation === 'import_skus' && !n.before ? `Created with ${units(onHand)}` : `On hand: ${was}${count(onHand)}`);
-  return [stock, rulesInWords(rules)].filter(Boolean).join(' · ');
+  return [stock, received && `Received: ${units(received)}`, rulesInWords(rules)].filter(Boolean).join(' · ');
 }
 
 // listedSKUs returns the SKUs that an entry lists, if any. The entry of a restore has a number in the same field.

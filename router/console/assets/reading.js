@@ -28,6 +28,13 @@ function replaceInList(list, removed, added) {
   return formatList([...parseList(list).filter((v) => !removedValues.includes(v)), ...parseList(added)]);
 }
 
+// describeMappings lists the columns whose headings differ from their fields. The headings of an export need no explanation.
+function describeMappings(columns = []) {
+  const isMapped = ({field, heading}) => field && field !== heading;
+  const mappings = columns.flatMap((c, i) => (isMapped(c) ? [`${FIELDS[c.field] ?? c.field} from “${c.heading || `column ${i + 1}`}”`] : []));
+  return mappings.length === 0 && columns.some(({field}) => field) ? 'All imported columns have standard headings.' : mappings.join(', ');
+}
+
 // reading shows one. changed is called when something else was chosen.
 export function reading(/** @type {() => void} */ changed) {
   let chosen = {};
@@ -116,8 +123,7 @@ export function reading(/** @type {() => void} */ changed) {
       const focus = element.contains(document.activeElement) && document.activeElement.name;
       const parts = (r.parts ?? []).filter((p) => !isQuestion(p) && (p.parameter !== 'columns' || p.options));
       const asked = (r.parts ?? []).some((p) => p.asked && !isQuestion(p));
-      const taken = (r.columns ?? []).flatMap((c, i) => (c.field ? [`${FIELDS[c.field] ?? c.field} from “${c.heading || `column ${i + 1}`}”`] : []));
-      summary.replaceChildren(el('b', {}, asked ? 'File settings (input needed)' : kept ? 'File settings (saved from your last import)' : 'File settings'), ` ${taken.join(', ')}`);
+      summary.replaceChildren(el('b', {}, asked ? 'File settings (input needed)' : kept ? 'File settings (saved from your last import)' : 'File settings'), ` ${describeMappings(r.columns)}`);
       element.open ||= asked || open || kept;
       body.replaceChildren(...[r.columns && columns(r), el('div.parts', {}, ...parts.map(part)),
         kept && el('button', {onclick() { localStorage.removeItem(form); questions.reset(); [chosen, kept] = [{}, false]; changed(); }}, 'Reset saved settings')].filter(Boolean));

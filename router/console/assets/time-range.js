@@ -6,6 +6,7 @@ import {el, field, local} from './ui.js';
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
 const CUSTOM = 'custom';
+const EMPTY_RANGE = '“From” must be earlier than “To”, or in the past if “To” is empty. Correct the times, and click “Apply”.';
 
 const ago = (milliseconds) => new Date(serverNow() - milliseconds);
 
@@ -70,11 +71,13 @@ export function timeRange(defaultLabel) {
     // parameters are those of the address, for a link to another report on the same range.
     parameters: preset ? {range} : {since, until},
 
-    // times returns the API's parameters since and until. A preset moves with the current time.
+    // times returns the API's parameters since and until. A preset moves with the current time. It throws if the
+    // range is empty.
     times() {
       const times = preset
         ? {since: preset.since().toISOString(), until: preset.until?.().toISOString()}
         : {since, until};
+      if (isCustom && Date.parse(since) >= (until ? Date.parse(until) : serverNow() + 1000)) throw new Error(EMPTY_RANGE);
       return Object.fromEntries(Object.entries(times).filter(([, time]) => time));
     },
 
