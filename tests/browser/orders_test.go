@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestOrdersAndDeletedSKUs checks how the console shows untracked lines, and the sales of a SKU that no longer exists.
-func TestOrdersAndDeletedSKUs(t *testing.T) {
+// TestOrdersAndMessages checks how the console shows orders and buyers, and what it says about changes of the stock.
+func TestOrdersAndMessages(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t, startDevCluster(t, "--nodes", "1"))
 	b.callAPI("PUT", b.adminURL+"/v1/skus/lamp", `{"on_hand":9}`, nil)
@@ -14,6 +14,19 @@ func TestOrdersAndDeletedSKUs(t *testing.T) {
 	b.runSteps(
 		step{"postage", b.checkPostage},
 		step{"deleted SKU", b.checkReportOfDeletedSKU},
+		step{"order figures", b.checkOrderFigures},
+		step{"shared limit", b.checkSharedLimit},
+		step{"erasure without orders", b.checkErasureWithoutOrders},
+		step{"pre-order links", b.checkPreorderLinks},
+		step{"reversed period", b.checkReversedPeriod},
+		step{"changes of a SKU", b.checkChangesOfSKU},
+		step{"similar new SKU", b.checkSimilarNewSKU},
+		step{"typed reference", b.checkTypedReference},
+		step{"settings of an export", b.checkSettingsOfExport},
+		step{"export of a limit group", b.checkExportOfLimitGroup},
+		step{"undo without effect", b.checkUndoWithoutEffect},
+		step{"lost responses", b.checkLostResponses},
+		step{"lost import responses", b.checkLostImportResponses},
 	)
 }
 

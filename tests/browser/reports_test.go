@@ -78,7 +78,7 @@ func (b *browser) checkPaidOrderLookup() {
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/confirm", "", nil)
 	b.openOrdersAfterRetention()
 	b.searchOrders("#w-20017")
-	b.waitFor(fmt.Sprintf(`/^#w-20017Unshipped%s1 × scarf/.test(document.querySelector('.story')?.textContent)`, paid))
+	b.waitFor(fmt.Sprintf(`/^#w-20017Unshipped%sOrdered: 1 × scarf/.test(document.querySelector('.story')?.textContent)`, paid))
 }
 
 // checkBuyerSpellings searches for buyers whose IDs differ only in letter case, after the retention period. Limits and
@@ -160,7 +160,7 @@ func TestSalesReport(t *testing.T) {
 		if buyers > 0 {
 			missed := fmt.Sprint(max(0, buyers-units))
 			if buyers == units { // The SKU sold out without a rejection.
-				missed = "Unknown"
+				missed = "None counted"
 			}
 			want[sku] = fmt.Sprintf("%d %t %s 0 0 %d 0", min(units, buyers), buyers >= units, missed, left)
 			sold, rejected = sold+min(units, buyers), rejected+max(0, buyers-units)
@@ -186,7 +186,7 @@ func TestSalesReport(t *testing.T) {
 	b.checkSortingAndTimeRange()
 	b.visit("/#/totals", fmt.Sprintf(`document.querySelector('.lead').textContent === %q`, lead))
 	b.clickButton("Show more")
-	rows := eval[[][]string](b, `[...document.querySelectorAll('.totals tbody tr')].map((r) => [r.querySelector('a').textContent, ...[...r.cells].slice(1).map((c) => c.textContent)])`)
+	rows := eval[[][]string](b, `[...document.querySelectorAll('.totals tbody tr')].map((r) => [r.querySelector('a').textContent, ...[...r.cells].slice(1).filter((c) => !c.hidden).map((c) => c.textContent)])`)
 	for _, r := range rows {
 		if got := fmt.Sprint(r[1], " ", r[2] != "–", " ", strings.Join(r[3:], " ")); got != want[r[0]] {
 			t.Errorf("the row of %s is %s, want %s", r[0], got, want[r[0]])

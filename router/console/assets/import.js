@@ -1,5 +1,5 @@
 // A file with many SKUs: the first look at what it would do, and then doing it.
-import {Refusal, attempt, count, el, field, isTracked, request, say, text, units, when} from './ui.js';
+import {attempt, count, el, field, isTracked, request, say, text, units, when} from './ui.js';
 import {undoImport} from './actions.js';
 import {fixedBadge, shortfallStatus} from './badges.js';
 import {FIRST_COUNT, RECOUNT, countDifferenceNotice, countShipments, shipmentResults} from './import-counts.js';
@@ -15,6 +15,8 @@ import {needsFileSettings, withAdvice} from './wording.js';
 
 const BUSY_LIMIT_MS = 60_000; // for how long a file is sent again while the node has no memory for it
 const INTERRUPTED = 'The connection was lost during the import, so the import may be partly applied.';
+const OUTDATED = 'The SKUs have changed since the preview, which is now up to date.';
+const TYPING_PAUSE_MS = 400; // after which a typed reference is previewed
 const ARRIVAL_TIME = {label: 'Happened at', hint: 'When the units arrived. Leave this empty if that was just now, or if the file has a column “Happened at”.', question: 'Did the units arrive'};
 
 const isFirstCount = (reason) => reason.code === 'shipping-unknown';
@@ -42,13 +44,13 @@ export function importer(/** @type {() => void} */ done) {
   const box = (name, words) => el('label', {}, el('input', {name, type: 'checkbox'}), ` ${words}`);
   const numbers = el('select', {name: 'numbers'}, ...[['', 'Initial stock for new SKUs'], ['count', 'Inventory count (sets on hand)'], ['delivery', 'Restock (adds to on hand)']].map(([value, t]) => el('option', {value}, t)));
   const [reference, counted, booked, policy] = [
-    field('Restock reference', {name: 'delivery', maxLength: 255}, 'Importing the same reference again does not add the stock twice.'), field('Counted at', {name: 'counted_at', type: 'datetime-local', step: 'any'}, 'When the units were counted. Not needed if the file has a column “Counted at”.'),
+    field('Restock reference', {name: 'delivery', maxLength: 255, oninput: () => previewAfterTyping()}, 'Importing the same reference again does not add the stock twice.'), field('Counted at', {name: 'counted_at', type: 'datetime-local', step: 'any'}, 'When the units were counted. Not needed if the file has a column “Counted at”.'),
     box('booked', 'No stock was received or shipped since the count'), box('policy', 'Update policies and names of existing SKUs'),
   ];
   const fate = el('b');
   const opening = el('p.opening', {}, box('paused', 'Create as paused'), el('label', {}, `${POLICY_LABELS.sale_starts_at} `, el('input', {name: 'opens_at', type: 'datetime-local'})));
   const go = el('button.main', {type: 'button', onclick: () => attempt(go, () => act())});
-  const close = el('button', {type: 'button', onclick: () => { element.hidden = true; }}, 'Close');
+  const close = el('button', {type: 'button', onclick: () => { clearTimeout(typingTimer); element.hidden = true; }}, 'Close');
   const back = el('button', {type: 'button', hidden: true, onclick: () => undoImport(applied.id, `Imported ${file.name}.`)}, 'Undo import');
   const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy));
   const [firstCount, recount] = [FIRST_COUNT, RECOUNT].map((kind) => countShipments(kind, () => look()));
@@ -59,14 +61,28 @@ export function importer(/** @type {() => void} */ done) {
   const element = el('section.result.card', {hidden: true}, head, read.questions.element, found, read.element, form);
   let [file, plan, applied, previewing, latest] = [null, null, null, null, 0];
   let wasInterrupted = false; // An attempt to import the file has an unknown outcome.
+  let previewedReference = '';
+  let typingTimer;
   const shipmentAnswer = (section) => (numbers.value === 'count' ? section.parameter() : undefined);
   const sectionWithEverything = () => [firstCount, recount].find((section) => shipmentAnswer(section) === 'all');
   const arrivalAnswer = () => (numbers.value === 'delivery' ? arrival.answer({isDelivery: true}) : {});
 
   // change previews again. An override covers the objections that the user has seen, so it ends if the import's meaning changes.
+  // A click on the import button takes the focus from the reference. That must not start a preview, which would hide the button.
   const change = (event) => {
+    if (event.target.name === 'delivery' && event.target.value === previewedReference) return;
     if (meaning.contains(event.target)) objections.show([]);
-    return look();
+    look();
+  };
+
+  // previewAfterTyping withdraws the preview of the old reference, and previews the new one without waiting for its field to lose the focus.
+  const previewAfterTyping = () => {
+    latest++;
+    go.hidden = true;
+    objections.show([]);
+    text(head, `Reading ${file.name}…`);
+    clearTimeout(typingTimer);
+    typingTimer = setTimeout(look, TYPING_PAUSE_MS);
   };
 
   // placeCountTime shows “Counted at” below the answer “Everything”, which covers the orders up to that time.
@@ -126,6 +142,8 @@ export function importer(/** @type {() => void} */ done) {
   };
   const look = async () => {
     const turn = ++latest;
+    clearTimeout(typingTimer);
+    previewedReference = form.elements.delivery.value;
     [element.hidden, go.hidden, meaning.hidden, reference.hidden] = [false, true, false, numbers.value !== 'delivery'];
     back.hidden = true;
     counted.hidden = numbers.value !== 'count';
@@ -165,6 +183,22 @@ export function importer(/** @type {() => void} */ done) {
     if (doubts || unanswered) text(head, `${file.name}: answer needed`);
     else text(head, s ? `${file.name}: ${outcome(s, ['to create', 'to update', 'unchanged', 'skipped', 'rejected'])}` : `${file.name} can’t be imported with these settings`);
   };
+
+  // reportUnconfirmed previews again after an import whose response was lost, or whose preview was outdated, and reports what
+  // that shows. The second case does not prove that nothing was imported, because a browser can repeat a request by itself.
+  const reportUnconfirmed = async (error, confirmed) => {
+    form.elements.booked.checked = false; // something came in or left, or may have
+    await look();
+    wasInterrupted ||= error.isOutcomeUnknown;
+    const undoAttempt = error.importID ? () => undoImport(error.importID, `Imported ${file.name}.`) : null;
+    if (wasApplied(confirmed, plan)) {
+      const author = wasInterrupted ? 'an attempt whose response was lost' : 'an earlier request';
+      say(`${file.name} has been imported, by ${author}.${undoAttempt ? '' : ' To undo it, use the audit log.'}`, false, undoAttempt);
+      done();
+      return;
+    }
+    say(`${wasInterrupted ? INTERRUPTED : OUTDATED} Check the preview, and import the file again.`, true, undoAttempt);
+  };
   const act = async () => {
     if (!form.reportValidity()) return; // such as half a time
     await confirmImport(plan);
@@ -172,18 +206,9 @@ export function importer(/** @type {() => void} */ done) {
     const description = `Imported ${file.name}.`;
     let s;
     try { s = await send({plan: plan.plan}); } catch (error) {
-      if (error.importID) { say(INTERRUPTED, true, () => undoImport(error.importID, INTERRUPTED)); return; }
-      const isOutdated = error.code === 'precondition-failed';
-      if (error instanceof Refusal && !isOutdated && error.code !== 'outcome-unknown') throw error;
-      form.elements.booked.checked = false; // something came in or left, or may have
-      await look();
-      wasInterrupted ||= !isOutdated;
-      if (wasInterrupted && wasApplied(confirmed, plan)) {
-        say(`${file.name} has been imported, by an attempt whose response was lost. To undo it, use the audit log.`);
-        done();
-        return;
-      }
-      throw new Error(wasInterrupted ? `${INTERRUPTED} Check the preview, and import the file again.` : `Nothing was imported. ${error.message}`);
+      if (!error.isOutcomeUnknown && error.code !== 'precondition-failed') throw error;
+      await reportUnconfirmed(error, confirmed);
+      return;
     }
     const result = outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']);
     const shortfall = shortfallOf(s);

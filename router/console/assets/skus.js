@@ -10,7 +10,7 @@ import {inSizeOrder} from './size-order.js';
 import {buyerRuleOfLimit, live} from './live.js';
 import {menu} from './menu.js';
 import {withAllow} from './objections.js';
-import {askOnObjection} from './opening.js';
+import {askOnObjection, confirmCheck} from './opening.js';
 import {LONG_TIMEOUT, pageReader, pauseAfter} from './page-reads.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {stopButton} from './sales.js';
@@ -58,7 +58,7 @@ export function skus() {
   const show = () => {
     choice();
     group.update(list.group);
-    save.hidden = list.hasGroupRows;
+    text(save, exportsAll() ? 'Export all' : 'Export');
     [table.hidden, more.hidden] = [!list.rows.length, !list.more];
     const none = list.asked.top ? 'No SKUs are selling right now.' : Object.keys(list.asked).length ? 'No SKUs found.' : 'No SKUs yet. Create a SKU or import a file.';
     const of = list.more ? `Showing ${count(list.rows.length)}${list.hasGroupRows ? ' SKUs.' : list.total === null ? ' SKUs. Counting the rest…' : ` of ${units(list.total, 'SKU')}.`}` : `${units(list.rows.length, 'SKU')}.`;
@@ -106,7 +106,8 @@ export function skus() {
   const imported = importer(changed);
   addEventListener('undone', imported.undone);
   const take = (given) => attempt(choose, () => imported.plan(given));
-  const save = exportButton('skus', 'v1/skus', () => (filter.value === BUSY ? {} : selection()));
+  const exportsAll = () => filter.value === BUSY || list.hasGroupRows; // An export cannot select these lists.
+  const save = exportButton('skus', 'v1/skus', () => (exportsAll() ? {} : selection()));
   const element = el('div.droppable', {
     ondragover(event) { event.preventDefault(); element.classList.toggle('over', hasRole('staff')); },
     ondragleave(event) { if (event.target === element) element.classList.remove('over'); },
@@ -121,6 +122,14 @@ export function skus() {
   };
 }
 
+// confirmSpelling asks before a SKU is created beside one with almost the same name. The server compares names only for an
+// import, because that reads all SKUs.
+async function confirmSpelling(sku) {
+  const headers = {...LONG_TIMEOUT, 'Content-Type': 'application/x-ndjson'};
+  const {reasons} = await json('POST', 'v1/skus/import?dry_run=1', {headers, body: `${JSON.stringify({sku, on_hand: 0})}\n`});
+  await confirmCheck({objections: reasons.filter(({code}) => code === 'similar-sku')});
+}
+
 // create asks for a new SKU.
 function create() {
   const hint = 'A negative number is a shortfall, which restocks cover first. An inventory count erases it.';
@@ -132,6 +141,7 @@ function create() {
   const tracking = el('label.option', {}, untrackedBox, ' Don’t track stock',
     el('small.note', {}, 'The SKU never sells out, like postage or a download. This can’t be changed later.'));
   const limit = field(POLICY_LABELS.max_per_buyer, {name: 'most', type: 'number', min: 1}, 'With a limit, every reservation needs a buyer ID.');
+  const keys = new Map(); // Sending the same values again is a retry.
   ask({
     title: 'Create SKU', send: 'Create', fields: [
       field('SKU', {name: 'sku', required: true, maxLength: 128}), field('Product name', {name: 'name', maxLength: 200}), tracking, stock,
@@ -145,8 +155,14 @@ function create() {
       if (opens && new Date(opens) < serverNow()) throw new Error(`${when(opens)} is in the past. Enter a future time, or leave the start empty.`);
       if (opens) body.sale_starts_at = new Date(opens).toISOString();
       if (draw_seconds) body.draw_seconds = Number(draw_seconds);
-      const headers = {'If-None-Match': '*', 'Idempotency-Key': newKey()};
-      await askOnObjection((allow) => json('PUT', withAllow(skuPath(sku), allow), {headers, body}));
+      await confirmSpelling(sku);
+      const creation = JSON.stringify([sku, body]);
+      if (!keys.has(creation)) keys.set(creation, newKey());
+      const headers = {'If-None-Match': '*', 'Idempotency-Key': keys.get(creation)};
+      await askOnObjection((allow) => json('PUT', withAllow(skuPath(sku), allow), {headers, body})).catch((error) => {
+        if (error.problem?.status < 500) keys.delete(creation); // The cluster would replay the rejection.
+        throw error;
+      });
       location.hash = skuLink(sku);
     },
   });
@@ -165,7 +181,7 @@ async function pages(read, asked, most) {
 }
 
 // pagesWithGroup is like pages, but starts with the SKUs of the limit group that the search names. The API's search does not
-// know groups, so its total, "Select all" and the export are wrong for a list with hasGroupRows.
+// know groups, so its total and "Select all" are wrong for a list with hasGroupRows.
 async function pagesWithGroup(read, asked, most) {
   const [page, group] = await Promise.all([pages(read, asked, most), findGroup(read, asked.search, asked.filter)]);
   const rows = [...new Map([...group?.data ?? [], ...page.rows].map((s) => [s.sku, s])).values()];

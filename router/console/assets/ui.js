@@ -139,9 +139,24 @@ export function say(message, bad = false, undo = null, undoLabel = 'Undo') {
 
 const TRIES = 3; // of a request whose outcome is unknown, each with a time limit of the node's
 
+const READ_ONLY_POST = /^v1\/(stock|bulk\/check)$|[?&]dry_run=/;
+const UNKNOWN_OUTCOME = 'so the change may or may not have been applied. Check the result before you try again.';
+
+// lostResponse returns the error for a request that got no complete response from Stockade. cause is the browser's error, if any.
+function lostResponse(isWrite, cause) {
+  if (['AbortError', 'TimeoutError'].includes(cause?.name)) return cause;
+  const message = isWrite ? `Stockade’s response did not arrive, ${UNKNOWN_OUTCOME}` : 'Stockade did not respond. Check your connection, and try again.';
+  return Object.assign(new Error(message, {cause}), {isOutcomeUnknown: isWrite});
+}
+
+// mayBeTemporary reports whether a status is one with which a server or a proxy gives up on a valid request.
+const mayBeTemporary = (status) => status === 408 || status === 429 || status >= 500;
+
 // request sends a request to this port. It asks for a token when one is needed. What is refused is
-// thrown, with the sentence of the problem as message.
+// thrown, with the sentence of the problem as message. The error of a write that may have been applied has isOutcomeUnknown.
 export async function request(method, path, {body, headers = {}, signal} = {}) {
+  const isWrite = method !== 'GET' && !READ_ONLY_POST.test(path);
+  const throwLost = (cause) => { throw lostResponse(isWrite, cause); };
   let hasTimedOut = false;
   for (let tries = 1; ; tries++) {
     const token = sessionStorage.getItem('token');
@@ -149,14 +164,20 @@ export async function request(method, path, {body, headers = {}, signal} = {}) {
     // A header cannot contain characters such as curly quotes. No valid token has them, so the server rejects the result.
     if (token) all.Authorization = `Bearer ${token.replace(/[^ -~]/g, '?')}`;
     if (body !== undefined && !all['Content-Type']) all['Content-Type'] = 'application/json';
-    const answer = await fetch(path, {method, headers: all, signal, body: typeof body === 'object' && !(body instanceof Blob) ? JSON.stringify(body) : body});
-    if (answer.ok) return answer;
-    const no = await refusal(answer);
+    const answer = await fetch(path, {method, headers: all, signal, body: typeof body === 'object' && !(body instanceof Blob) ? JSON.stringify(body) : body}).catch(throwLost);
+    if (answer.ok) {
+      const readJSON = answer.json.bind(answer);
+      return Object.assign(answer, {json: () => readJSON().catch(throwLost)}); // The body can still break off.
+    }
+    const no = await refusal(answer).catch(throwLost);
+    if (isWrite && !no.code && mayBeTemporary(answer.status)) throwLost(); // A proxy may have forwarded the request.
     no.followsTimeout = hasTimedOut;
+    if (hasTimedOut && mayBeTemporary(answer.status)) no.code = 'outcome-unknown'; // The rejection covers only the retry.
+    no.isOutcomeUnknown = isWrite && (no.code === 'outcome-unknown' || no.problem.kind === 'unknown');
     if (no.code === 'outcome-unknown') {
       hasTimedOut = true;
       if (all['Idempotency-Key'] && tries < TRIES) continue; // with the same key it is done once
-      no.message = 'The request timed out, so the change may or may not have been applied. Check the result before you try again.';
+      no.message = `The request timed out, ${UNKNOWN_OUTCOME}`;
     }
     if (no.code === 'idempotency-key-reused') {
       no.message = 'This dialog has already sent a change. Close it, and check the stock before you try again.';
@@ -253,8 +274,8 @@ let dialogCount = 0; // A dialog can open above another one, so each heading nee
 
 // ask opens a dialog with fields. When it is sent, done gets the values by name; what it refuses shows
 // in the dialog, which then stays open. danger marks an action that destroys something or affects buyers at once.
-// alternative is a second, riskier answer: {label, choose}. ask returns the dialog.
-/** @param {{title: string, text?: string, fields?: (Node | null)[], send: string, danger?: boolean, done: (values: any) => unknown, alternative?: {label: string, choose: () => void}}} options */
+// alternative is a second, riskier answer: {label, choose}. Without send, the dialog can only be closed. ask returns the dialog.
+/** @param {{title: string, text?: string, fields?: (Node | null)[], send?: string, danger?: boolean, done: (values: any) => unknown, alternative?: {label: string, choose: () => void}}} options */
 export function ask({title, text: why, fields = [], send, danger = false, done, alternative}) {
   const headingID = `asked-${++dialogCount}`;
   const alternativeButton = alternative ? el('button.danger', {type: 'button', onclick: () => attempt(button, () => {
@@ -270,7 +291,7 @@ export function ask({title, text: why, fields = [], send, danger = false, done, 
       dialog.close();
     }, (message) => text(wrong, message));
   }}, el('h2', {id: headingID}, title), why ? el('p.note', {}, why) : null, ...fields, wrong,
-  el('p.actions', {}, button, alternativeButton, el('button', {type: 'button', autofocus: danger, onclick: () => dialog.close()}, 'Cancel')));
+  el('p.actions', {}, send ? button : null, alternativeButton, el('button', {type: 'button', autofocus: danger, onclick: () => dialog.close()}, send ? 'Cancel' : 'Close')));
   const dialog = el('dialog', {'aria-labelledby': headingID, onclose: () => dialog.remove()}, form);
   document.body.append(dialog);
   dialog.showModal();
