@@ -75,7 +75,7 @@ func (b *browser) checkReportOfSeveralPages(lead string) {
 	eval[any](b, `document.querySelector('.totals tbody a').focus(); sendLastPage()`)
 	b.waitForText(lead)
 	b.waitFor(showsTotal)
-	b.waitFor(`[...document.querySelectorAll('.totals tbody tr')].map((row) => Number(row.cells[3].textContent.replace('None counted', '0')))
+	b.waitFor(`[...document.querySelectorAll('.totals tbody tr')].map((row) => Number(row.cells[3].textContent.replace('0 counted', '0')))
 		.every((rejected, i, all) => i === 0 || rejected <= all[i - 1])`)
 	b.waitForText("This report is incomplete.")
 	b.waitForText("does not update automatically")

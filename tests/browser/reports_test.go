@@ -160,7 +160,7 @@ func TestSalesReport(t *testing.T) {
 		if buyers > 0 {
 			missed := fmt.Sprint(max(0, buyers-units))
 			if buyers == units { // The SKU sold out without a rejection.
-				missed = "None counted"
+				missed = "0 counted"
 			}
 			want[sku] = fmt.Sprintf("%d %t %s 0 0 %d 0", min(units, buyers), buyers >= units, missed, left)
 			sold, rejected = sold+min(units, buyers), rejected+max(0, buyers-units)

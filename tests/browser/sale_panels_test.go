@@ -52,10 +52,10 @@ func (b *browser) checkDrawEstimate() {
 		}
 	}
 	b.waitForText("The reports estimate the demand missed in draws.")
-	b.visit("/#/totals", `/\tNone counted\t(6\d|70)\t/.test(document.querySelector('.totals tbody tr').innerText)`)
+	b.visit("/#/totals", `/\t0 counted\t(6\d|70)\t/.test(document.querySelector('.totals tbody tr').innerText)`)
 	b.waitForText("Missed demand in draw (estimate)") // The workbook has the same two columns.
 	b.checkViewModes("estimate-totals")
-	b.visit("/#/after/shoe-42", `/Missed demandNone countedMissed demand in draw \(estimate\)(6\d|70)R/.test(document.querySelector('.facts').textContent)`)
+	b.visit("/#/after/shoe-42", `/Missed demand0 countedMissed demand in draw \(estimate\)(6\d|70)R/.test(document.querySelector('.facts').textContent)`)
 	b.screenshotPage("light-estimate")
 }
 

@@ -14,7 +14,7 @@ export const estimatedDemand = (/** @type {Totals} */ totals) => totals.estimate
 // buyers who see "Sold out" send no request.
 export function describeMissedDemand(/** @type {Totals[]} */ all) {
   const sum = all.reduce((total, totals) => total + missedDemand(totals), 0);
-  return sum === 0 && all.some((totals) => totals.sold_out_at) ? 'None counted' : count(sum);
+  return sum === 0 && all.some((totals) => totals.sold_out_at) ? '0 counted' : count(sum);
 }
 
 // describeEstimate returns the sum of the estimates of some totals as text.
