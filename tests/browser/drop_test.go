@@ -198,6 +198,7 @@ func (b *browser) checkDraw() {
 	b.fill("dialog [name=opens]", "2020-01-05T20:00")
 	b.clickButton("Create")
 	b.waitForText("is in the past")
+	b.clickButton("Cancel")
 	b.fill("dialog [name=opens]", "2031-01-05T20:00")
 	b.clickButton("Create")
 	b.waitFor(`/Draw ends atSun, 5 Jan 2031, 20:05/.test(document.querySelector('.policy').textContent)`)

@@ -10,12 +10,11 @@ import {inSizeOrder} from './size-order.js';
 import {buyerRuleOfLimit, live} from './live.js';
 import {menu} from './menu.js';
 import {withAllow} from './objections.js';
-import {askOnObjection, confirmCheck} from './opening.js';
+import {askOnObjection, checkChange, confirmCheck} from './opening.js';
 import {LONG_TIMEOUT, pageReader, pauseAfter} from './page-reads.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {stopButton} from './sales.js';
 import {skuSelection} from './selection.js';
-import {serverNow} from './server-clock.js';
 import {hasRole} from './who.js';
 
 const PAGE = 100; // rows, until more are asked for
@@ -152,8 +151,10 @@ function create() {
       const body = untracked ? {tracked: false} : {on_hand: Number(on_hand)};
       if (name) body.metadata = {name};
       if (most) Object.assign(body, {max_per_buyer: Number(most)}, buyerRuleOfLimit());
-      if (opens && new Date(opens) < serverNow()) throw new Error(`${when(opens)} is in the past. Enter a future time, or leave the start empty.`);
-      if (opens) body.sale_starts_at = new Date(opens).toISOString();
+      if (opens) {
+        body.sale_starts_at = new Date(opens).toISOString();
+        await confirmCheck(await checkChange({skus: [sku], rules: {sale_starts_at: body.sale_starts_at}}));
+      }
       if (draw_seconds) body.draw_seconds = Number(draw_seconds);
       await confirmSpelling(sku);
       const creation = JSON.stringify([sku, body]);
