@@ -47,20 +47,27 @@ func (c *fakeCluster) RestoredBackup(context.Context) (exporter.Restore, error) 
 	return exporter.Restore{BackupAt: c.backupAt, ReturnWindow: time.Since(c.purgedBefore.Time()), AwaitsReentry: c.awaitsReentry}, nil
 }
 
-func (c *fakeCluster) Reservation(_ context.Context, id string) (found *api.Reservation, err error) {
-	if id == c.unreadableID {
-		return nil, errors.New("the shard is unavailable")
-	}
-	for _, r := range c.reservations {
-		if r.ID == id {
-			found = r
+func (c *fakeCluster) Reservations(_ context.Context, ids []string) (states []exporter.ReservationState, err error) {
+	for _, id := range ids {
+		if id == c.unreadableID {
+			return nil, errors.New("the shard is unavailable")
 		}
+		state := exporter.ReservationState{IsMissing: true}
+		for _, r := range c.reservations {
+			if r.ID == id {
+				state = exporter.ReservationState{Reservation: r}
+			}
+		}
+		states = append(states, state)
 	}
-	return found, nil
+	return states, nil
 }
 
-func (c *fakeCluster) LacksSKU(_ context.Context, sku string) (bool, error) {
-	return !slices.Contains(c.skus, sku), nil
+func (c *fakeCluster) LacksSKUs(_ context.Context, skus []string) (lacks []bool, err error) {
+	for _, sku := range skus {
+		lacks = append(lacks, !slices.Contains(c.skus, sku))
+	}
+	return lacks, nil
 }
 
 // cursorAt returns a cursor of a cluster with one shard. The index 0 means that the snapshot is incomplete.

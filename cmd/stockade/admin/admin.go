@@ -36,8 +36,8 @@ const (
 	maxResponseBytes = 16 << 20
 )
 
-// MaxConcurrentRequests is the number of concurrent requests for which a client keeps its connections open.
-const MaxConcurrentRequests = 16
+// maxConcurrentRequests is the number of concurrent requests for which a client keeps its connections open.
+const maxConcurrentRequests = 16
 
 // Client calls the admin API. It has one or more base URLs, and sends each request to the first one that is
 // reachable.
@@ -110,7 +110,7 @@ func NewHTTPClient(s settings.Values) (*http.Client, error) {
 	}
 	transport := keepalive.NewTransport(dialTimeout, keepalive.NodeTimeout)
 	transport.TLSClientConfig = t
-	transport.MaxIdleConnsPerHost = MaxConcurrentRequests
+	transport.MaxIdleConnsPerHost = maxConcurrentRequests
 	return newClientWithToken(s, transport)
 }
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"stockade/cmd/stockade/admin"
@@ -20,11 +20,17 @@ type Cluster interface {
 	CreatedReservation(ctx context.Context, id string) (bool, error)
 	// RestoredBackup describes the cluster's restore. The result is zero if the cluster reports none.
 	RestoredBackup(ctx context.Context) (Restore, error)
-	// Reservation returns the current state of a reservation, or nil if the cluster does not have it. The error has
-	// the status 403 if the token does not cover the reservation.
-	Reservation(ctx context.Context, id string) (*api.Reservation, error)
-	// LacksSKU reports whether a SKU certainly does not exist.
-	LacksSKU(ctx context.Context, sku string) (bool, error)
+	// Reservations returns the current state of each reservation.
+	Reservations(ctx context.Context, ids []string) ([]ReservationState, error)
+	// LacksSKUs reports for each SKU whether it certainly does not exist.
+	LacksSKUs(ctx context.Context, skus []string) ([]bool, error)
+}
+
+// ReservationState is the result of reading a reservation. It is zero if the token does not cover the reservation, which
+// the event stream then omits too.
+type ReservationState struct {
+	Reservation *api.Reservation
+	IsMissing   bool // The cluster does not have the reservation.
 }
 
 // Restore describes a cluster that was restored from a backup.
@@ -38,6 +44,8 @@ type Restore struct {
 type APICluster struct {
 	Client *client.Client
 	HTTP   *http.Client // It has the same certificates and token as Client.
+
+	failedReads atomic.Uint32 // It selects the node for a batch of reads.
 }
 
 // isForeignID reports whether err rejects a reservation ID that another cluster issued. The cluster returns a field
@@ -89,27 +97,3 @@ func (c *APICluster) RestoredBackup(ctx context.Context) (Restore, error) {
 	}
 	return Restore{}, errors.Join(errs...)
 }
-
-// Reservation implements Cluster.
-func (c *APICluster) Reservation(ctx context.Context, id string) (*api.Reservation, error) {
-	r, err := c.Client.Reservation(ctx, id)
-	switch {
-	case isForeignID(err):
-		return nil, fmt.Errorf("the cluster does not recognize the ID %s: restart the standalone routers if they were started before the restore", id)
-	case errors.Is(err, client.ReservationNotFound):
-		return nil, nil //nolint:nilnil // A missing reservation is an expected result.
-	}
-	return r, err
-}
-
-// LacksSKU implements Cluster.
-func (c *APICluster) LacksSKU(ctx context.Context, sku string) (bool, error) {
-	_, err := c.Client.StrongAvailability(ctx, sku)
-	if errors.Is(err, client.SKUNotFound) || isForbidden(err) {
-		return errors.Is(err, client.SKUNotFound), nil
-	}
-	return false, err
-}
-
-// maxConcurrentReads limits the load that the sink's reads put on the cluster.
-const maxConcurrentReads = 16

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"golang.org/x/sync/errgroup"
 
 	"stockade/router/api"
 )
@@ -158,24 +157,14 @@ func (p *Postgres) correctOrders(ctx context.Context, orders []changedOrder, ret
 
 // readOrders returns the orders that the cluster has, and those that it lacks.
 func (p *Postgres) readOrders(ctx context.Context, orders []changedOrder) (found []*api.Reservation, missing []changedOrder, err error) {
-	states := make([]*api.Reservation, len(orders))
-	isMissing := make([]bool, len(orders))
-	reads, ctx := errgroup.WithContext(ctx)
-	reads.SetLimit(maxConcurrentReads)
+	ids := make([]string, len(orders))
 	for i := range orders {
-		reads.Go(func() (err error) {
-			states[i], err = p.Cluster.Reservation(ctx, orders[i].ID)
-			isMissing[i] = states[i] == nil && err == nil
-			if isForbidden(err) { // The event stream omits this order too.
-				return nil
-			}
-			return err
-		})
+		ids[i] = orders[i].ID
 	}
-	err = reads.Wait()
-	for i, r := range states {
-		switch {
-		case isMissing[i]:
+	states, err := p.Cluster.Reservations(ctx, ids)
+	for i, state := range states {
+		switch r := state.Reservation; {
+		case state.IsMissing:
 			missing = append(missing, orders[i])
 		case r != nil && len(r.Lines) > 0: // A sale from before an upgrade can have lost its lines.
 			if p.charset != nil {

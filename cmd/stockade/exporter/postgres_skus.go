@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"golang.org/x/sync/errgroup"
 
 	"stockade/router"
 	"stockade/router/api"
@@ -110,19 +109,16 @@ func (p *Postgres) findOmittedSKUs(ctx context.Context, events []api.Event, afte
 		return nil, err
 	}
 	p.snapshotSKUs = nil
-	isDeleted := make([]bool, len(unseen))
-	reads, ctx := errgroup.WithContext(ctx)
-	reads.SetLimit(maxConcurrentReads)
-	for i, sku := range unseen {
-		if p.charset != nil {
-			sku = UnescapeSKU(sku)
+	names := slices.Clone(unseen)
+	if p.charset != nil {
+		for i, sku := range unseen {
+			names[i] = UnescapeSKU(sku)
 		}
-		reads.Go(func() (err error) {
-			isDeleted[i], err = p.Cluster.LacksSKU(ctx, sku)
-			return err
-		})
 	}
-	err = reads.Wait()
+	isDeleted, err := p.Cluster.LacksSKUs(ctx, names)
+	if err != nil {
+		return nil, err
+	}
 	now := api.TimeOf(time.Now())
 	var deletions []api.Event
 	for i, sku := range unseen {
@@ -133,7 +129,7 @@ func (p *Postgres) findOmittedSKUs(ctx context.Context, events []api.Event, afte
 			})
 		}
 	}
-	return deletions, err
+	return deletions, nil
 }
 
 // listUnseenSKUs returns the stored SKUs that are not marked as deleted, and occur neither in p.snapshotSKUs nor in a
