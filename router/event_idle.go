@@ -12,7 +12,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// idlePollInterval is how long an idle reader sleeps if no event wakes it. The poll lets the stream send a checkpoint,
+// idlePollInterval is how often an idle reader polls if no event wakes it. The poll lets the stream send a checkpoint,
 // and notice a shutdown or a revoked token. It must be shorter than maxUpToDateEventAge.
 const idlePollInterval = time.Second
 
@@ -24,26 +24,31 @@ type eventWatch struct {
 	wake   chan struct{} // It is closed and replaced when one of the goroutines ends.
 }
 
-// awaitNextPoll sleeps until the next poll is due. An idle reader then sleeps on until a shard has new events. It returns
-// false if the stream's context has ended.
+// awaitNextPoll sleeps until the next poll is due, and an idle reader also until a shard has new events. It returns false
+// if the stream's context has ended.
 func (r *eventReader) awaitNextPoll(due time.Time) bool {
-	if wait := time.Until(due); wait > 0 && !sleep.For(r.ctx, wait) {
-		return false
+	if r.isIdle() {
+		r.awaitWakeUp(due.Add(-eventPollInterval))
 	}
-	if !r.isIdle() {
-		return true
+	if wait := time.Until(due); wait > 0 {
+		return sleep.For(r.ctx, wait)
 	}
+	return r.ctx.Err() == nil
+}
+
+// awaitWakeUp sleeps until a shard may have new events, but at most until the next multiple of idlePollInterval after the
+// last read. All idle readers therefore poll together, which costs much less than waking the process for each.
+func (r *eventReader) awaitWakeUp(lastRead time.Time) {
 	wake, coversCursor := r.watchFromCursor()
 	if !coversCursor {
-		return true
+		return
 	}
+	pause := idlePollInterval - time.Duration(lastRead.UnixNano())%idlePollInterval
 	select {
 	case <-wake:
-	case <-time.After(time.Until(due) + idlePollInterval - eventPollInterval):
+	case <-time.After(pause - time.Since(lastRead)):
 	case <-r.ctx.Done():
-		return false
 	}
-	return true
 }
 
 // isIdle reports whether the reader has nothing to do until a shard emits an event.
