@@ -62,6 +62,17 @@ func TestEmptyRowsAndCellsAllocateNothing(t *testing.T) {
 	}
 }
 
+func TestEmptyCellsOfTextKeepTheirPlaces(t *testing.T) {
+	for _, count := range []int{1, 2, 3, 500, maxColumns + 5, 3 * maxColumns} {
+		s := &textScanner{separator: ",", quote: `"`}
+		cells, rest := s.splitRow("a"+strings.Repeat(",", count)+"b,,\nc", false)
+		isInPlace := count > maxColumns || cells[count] == "b"
+		if len(cells) != min(count+3, maxColumns+1) || !isInPlace || rest != "c" {
+			t.Errorf("a row with %d separators before b has %d cells, and is followed by %q", count, len(cells), rest)
+		}
+	}
+}
+
 func TestMergedCellReachesEmptyRows(t *testing.T) {
 	rows := `<row r="100"><c t="str"><v>A</v></c><c><v>5</v></c></row><row r="101"/><row r="102"/>`
 	merged := `<mergeCells><mergeCell ref="A100:A102"/><mergeCell ref="B100:B102"/></mergeCells>`

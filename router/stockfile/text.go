@@ -213,6 +213,10 @@ func (s *textScanner) eachLineIsRow(text string, t *table) bool {
 // splitRow returns the cells of the first row in the text, and the text after that row. See cutQuotedCell for lenient.
 func (s *textScanner) splitRow(text string, lenient bool) (cells []string, rest string) {
 	padding := strings.ReplaceAll(" \t", s.separator, "") // The whitespace that is ignored around a cell.
+	var runSeparator string                               // The separator, if each of its bytes ends a cell.
+	if len(s.separator) == 1 {
+		runSeparator = s.separator
+	}
 	// bytesAfterLine locates the end of the current line, so that it need not be searched again for each cell.
 	bytesAfterLine := math.MaxInt
 	for {
@@ -232,6 +236,10 @@ func (s *textScanner) splitRow(text string, lenient bool) (cells []string, rest 
 			return cells, strings.TrimPrefix(afterCell, "\n")
 		}
 		text = next
+		if cell == "" && !isQuoted { // A spreadsheet can pad each row with thousands of empty cells.
+			text = strings.TrimLeft(next, runSeparator)
+			cells = append(cells, make([]string, min(len(next)-len(text), maxColumns))...)
+		}
 	}
 }
 
