@@ -132,7 +132,7 @@ func TestWorkbookThatLacksMemoryIsRejectedEarly(t *testing.T) {
 	if _, err := read(exact); err != nil {
 		t.Errorf("with just enough memory, Read returned %v", err)
 	}
-	if claims, err := read(exact * 8 / 10); !errors.Is(err, errFull) || claims > 2*forecastRows {
+	if claims, err := read(exact * 98 / 100); !errors.Is(err, errFull) || claims > 2*forecastRows {
 		t.Errorf("with too little memory, Read returned %v after %d claims, want an error after about %d", err, claims, forecastRows)
 	}
 }

@@ -150,7 +150,7 @@ func (t *table) storeRow(r *Row, cells []string, stored []*column) error {
 		bytes += memoryOfCell(cell)
 	}
 	t.Rows = append(t.Rows, r)
-	return cmp.Or(t.UseMemory(bytes), t.checkForecast(r, bytes))
+	return cmp.Or(t.UseMemory(bytes), t.checkForecast(r.LineNumbers[0], bytes))
 }
 
 // checkRowWidths rejects the rows of a text file that have more or fewer cells than there are headings. It tolerates

@@ -79,9 +79,9 @@ type sizeForecast struct {
 	smallestRowBytes int // The least memory that a stored row has needed.
 }
 
-// checkForecast is called with each stored row and its memory. After forecastRows, it returns an error if the rest of the
+// checkForecast is called with the line and the memory of each stored row. After forecastRows, it returns an error if the rest of the
 // sheet would exceed MaxRows or the memory. It assumes that each remaining row is as small as the smallest so far.
-func (t *table) checkForecast(r *Row, rowBytes int) error {
+func (t *table) checkForecast(line, rowBytes int) error {
 	f := &t.forecast
 	f.smallestRowBytes = min(cmp.Or(f.smallestRowBytes, rowBytes), rowBytes)
 	if len(t.Rows) != forecastRows {
@@ -90,7 +90,10 @@ func (t *table) checkForecast(r *Row, rowBytes int) error {
 	if !t.NoRowLimit && f.filledRows > t.lastHeadingLine+maxFilledRows {
 		return errTooManyRows
 	}
-	// Like titles and repeated headings, some filled rows are not stored.
-	remainingRows := max(0, f.filledRows*MaxRows/maxFilledRows-r.LineNumbers[0])
+	if f.filledRows <= line {
+		return nil
+	}
+	// The same share of the remaining lines, such as repeated headings, is assumed not to be stored.
+	remainingRows := (f.filledRows - line) * forecastRows / (line - t.lastHeadingLine)
 	return t.memory.claimWithTemporary(int64(remainingRows) * int64(f.smallestRowBytes))
 }
