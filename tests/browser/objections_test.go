@@ -25,6 +25,11 @@ func TestObjections(t *testing.T) {
 		step{"urgent changes", b.checkUrgentChanges},
 		step{"pause without a match", b.checkPauseWithoutMatch},
 		step{"shipment of a bundle", b.checkShipmentOfBundle},
+		step{"resume after a defect", b.checkResumeAfterDefect},
+		step{"start of a paused SKU", b.checkStartOfPausedSKU},
+		step{"shared group", b.checkSharedGroup},
+		step{"restock after a draw", b.checkRestockAfterDraw},
+		step{"kept pre-orders", b.checkKeptPreorders},
 	)
 }
 

@@ -10,7 +10,8 @@ import (
 // ridgeSKUs are the sizes of a product, in their natural order. Each has two units in the first drop.
 var ridgeSKUs = strings.Fields("ridge-8 ridge-9 ridge-9.5 ridge-10 ridge-11")
 
-// TestTwoDropsWithAWaitlist sells a product out, and prepares its next drop while buyers are on its waitlists.
+// TestTwoDropsWithAWaitlist sells a product out, and prepares its next drop while buyers are on its waitlists. It then
+// runs two draws and a pre-order with the console's defaults, while buyers keep calling.
 func TestTwoDropsWithAWaitlist(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t, startDevCluster(t, "--nodes", "1", "--shards", "2", "--in-use", "2"))
@@ -22,8 +23,15 @@ func TestTwoDropsWithAWaitlist(t *testing.T) {
 		step{"no limit", b.checkRemovedLimit},
 		step{"count", b.checkCountQuestions},
 		step{"formats", b.checkNamesSizesAndDurations},
+		step{"two draws with a crowd", b.checkTwoDrawsWithCrowd},
+		step{"pre-order with a crowd", b.checkPreorderWithCrowd},
 	)
 }
+
+// crestSKUs are the sizes of a product that is sold in two draws, with a limit of crestLimit units for each buyer.
+var crestSKUs = strings.Fields("crest-7 crest-8 crest-9 crest-10 crest-11")
+
+const crestLimit = 2
 
 func (b *browser) checkFirstDrop() {
 	for _, sku := range ridgeSKUs {
@@ -172,4 +180,146 @@ func (b *browser) checkNamesSizesAndDurations() {
 		expect("product-name.js", fmt.Sprintf(`m.nameOfGroup('group', %q.split('|').map((name, i) => ({sku: 'sku-' + i, name})))`, names), want)
 	}
 	expect("ui.js", `[59, 60, 5400, 129601].map((seconds) => m.duration(1000 * seconds)).join()`, "59 s,1 min,1 h 30 min,1 day 12 h 1 s")
+}
+
+// checkTwoDrawsWithCrowd sells 10 units, and then 15. The crowd can buy those 15 only if its limits were reset.
+func (b *browser) checkTwoDrawsWithCrowd() {
+	for _, sku := range crestSKUs {
+		b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, `{"on_hand":0}`, nil)
+	}
+	buyers := b.startCrowd(crestSKUs...)
+	b.selectSearch("crest-", len(crestSKUs))
+	b.chooseFromMenu(".chosen", "Set limit")
+	b.fill("dialog [name=most]", fmt.Sprint(crestLimit))
+	b.click("dialog [value=together]")
+	b.fill("dialog [name=group]", "crest")
+	b.clickButton("Save")
+	b.waitForMessage("5 SKUs limited to 2 per buyer")
+
+	b.selectSearch("crest-", len(crestSKUs))
+	start := b.fillNextDrop(".chosen", "2")
+	b.fill("dialog [name=draw_seconds]", "60")
+	b.clickButton("Schedule drop")
+	b.waitForMessage("with a draw of 60 seconds. Added 10 units.")
+	buyers.expectBought(0)
+	b.advanceClock(start.Add(time.Minute))
+	b.checkPurchases(buyers.expectBought(10), start)
+
+	for _, sku := range crestSKUs[:2] {
+		b.callAPI("POST", b.dataURL+"/v1/waitlist", fmt.Sprintf(`{"sku":%q,"quantity":1,"buyer_id":"waiting-%[1]s"}`, sku), nil)
+	}
+	b.visit("/#/group/crest", `document.querySelector('.sizes tbody tr')`)
+	start = b.fillNextDrop(".hero", "3")
+	b.checkViewModes("next-drop-dialog")
+	for _, failure := range []struct{ path, body, message string }{
+		{"v1/bulk?allow", "sale_starts_at", "Setting the start did not finish"},
+		{"/waitlist", "", "Clearing the waitlist of crest-7 did not finish"},
+		{"/buyers", "", "Resetting the limits did not finish"},
+	} {
+		b.failNextWrite(failure.path, failure.body, false)
+		b.clickButton("Schedule drop")
+		b.waitForText(failure.message)
+		buyers.expectBought(10)
+		b.expectSKU("crest-7", `sku.on_hand === 2`)
+	}
+	b.failNextWrite("v1/bulk", "delta", true)
+	b.clickButton("Schedule drop")
+	b.waitForText("Adding the units did not finish")
+	b.screenshotViewport("light-next-drop-failed")
+	buyers.expectBought(10)
+	b.clickButton("Schedule drop")
+	b.waitForMessage("with a draw of 60 seconds. Added 15 units.")
+	for _, sku := range crestSKUs {
+		b.expectSKU(sku, `sku.on_hand === 5 && sku.available + sku.in_transit === 3 && !sku.waiting`)
+	}
+	buyers.expectBought(10)
+	b.advanceClock(start.Add(time.Minute))
+	b.checkPurchases(buyers.expectBought(25)[10:], start)
+}
+
+// fillNextDrop opens the dialog from a menu, and enters the units of each size. It returns the start, which is in about an hour.
+func (b *browser) fillNextDrop(menu, units string) time.Time {
+	b.t.Helper()
+	start := b.shardTime("demo").Add(time.Hour).Truncate(time.Minute)
+	b.setLocale("en-GB", "UTC") // A local time is ambiguous when summer time ends.
+	b.chooseFromMenu(menu, "Next drop")
+	b.fill("dialog [name=start]", b.fieldTime(start))
+	for _, sku := range crestSKUs {
+		b.fill(fmt.Sprintf("dialog [data-sku=%s]", sku), units)
+	}
+	return start
+}
+
+func (b *browser) advanceClock(to time.Time) {
+	b.t.Helper()
+	b.callAPI("POST", b.adminURL+"/v1/dev/advance-clock", fmt.Sprintf(`{"to":%q}`, to.Format(time.RFC3339)), nil)
+}
+
+// failNextWrite fails the next write whose path and body contain the given texts. If isApplied is set, only its response is lost.
+func (b *browser) failNextWrite(path, body string, isApplied bool) {
+	b.t.Helper()
+	eval[any](b, fmt.Sprintf(`{ const send = fetch; window.fetch = async (path, how) => {
+		const isWrite = ['POST', 'DELETE'].includes(how?.method) && !path.includes('dry_run');
+		if (!isWrite || !path.includes(%q) || !String(how.body).includes(%q)) return send(path, how);
+		window.fetch = send;
+		if (%t) await (await send(path, how)).text();
+		throw new TypeError('The connection was lost.');
+	} } 0`, path, body, isApplied))
+}
+
+// checkPurchases checks the purchases of one drop.
+func (b *browser) checkPurchases(purchases []purchase, start time.Time) {
+	b.t.Helper()
+	unitsByBuyer := make(map[string]int)
+	for _, p := range purchases {
+		unitsByBuyer[p.BuyerID]++
+		if p.CreatedAt.Before(start) {
+			b.t.Errorf("%s bought a unit at %v, want no sale before %v", p.BuyerID, p.CreatedAt, start)
+		}
+	}
+	for buyer, units := range unitsByBuyer {
+		if buyer == "" || units > crestLimit {
+			b.t.Errorf("buyer %q bought %d units, want at most %d, and none for a guest", buyer, units, crestLimit)
+		}
+	}
+}
+
+// checkPreorderWithCrowd sells 10 pre-orders, whose units arrive in three deliveries. Each is entered in another way.
+func (b *browser) checkPreorderWithCrowd() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/atlas", `{"on_hand":0,"backorder_limit":10}`, nil)
+	buyers := b.startCrowd("atlas")
+	buyers.expectBought(10)
+	b.visitSKU("atlas")
+	restock := func(units, reference string) {
+		b.t.Helper()
+		b.clickButton("Restock")
+		b.fill("dialog[open] [name=quantity]", units)
+		b.fill("dialog[open] [name=reference]", reference)
+		b.clickButton("Update stock")
+	}
+
+	restock("1", "")
+	b.waitForText("atlas: from 10 to 9")
+	b.checkViewModes("lower-preorder-limit")
+	b.failNextWrite("v1/bulk", "delta", false)
+	b.clickButton("Lower limit and restock")
+	b.waitForText("The change was interrupted")
+	b.clickButton("Update stock")
+	b.waitForMessage("Added 1 unit to atlas. The pre-order limit of atlas was lowered to 9.")
+	buyers.expectBought(10)
+
+	restock("3", "DN-2")
+	b.clickButton("Lower limit and restock")
+	b.waitForMessage("Added 3 units to atlas. The pre-order limit of atlas was lowered to 6.")
+	buyers.expectBought(10)
+
+	b.visit("/#/skus", skuListReady)
+	b.uploadFile("delivery.csv", "sku,qty\natlas,6\n")
+	b.waitForText("These SKUs already exist.")
+	b.setImportOption("numbers", "delivery")
+	b.setImportOption("delivery", "DN-3")
+	b.clickButton("Import 1 SKU")
+	b.clickButton("Lower limit and restock")
+	b.expectSKU("atlas", `sku.on_hand === 10 && !sku.backorder_limit && !sku.backordered`)
+	buyers.expectBought(10)
 }

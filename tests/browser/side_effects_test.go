@@ -1,0 +1,112 @@
+package browser
+
+import (
+	"fmt"
+	"time"
+)
+
+// createSizes creates the SKUs product-s, product-m and product-l, which share a limit.
+func (b *browser) createSizes(product string) {
+	b.t.Helper()
+	for _, size := range []string{"s", "m", "l"} {
+		b.callAPI("PUT", b.adminURL+"/v1/skus/"+product+"-"+size, fmt.Sprintf(`{"on_hand":5,"max_per_buyer":1,"limit_group":%q}`, product), nil)
+	}
+}
+
+// checkResumeAfterDefect pauses a product of which one size is already paused. Each resume starts from a fresh page.
+func (b *browser) checkResumeAfterDefect() {
+	b.createSizes("parka")
+	b.callAPI("POST", b.adminURL+"/v1/skus/parka-m/pause", "", nil)
+	resume := func(button string) {
+		b.t.Helper()
+		b.clickButton(button)
+		b.waitForTexts("dialog[open] .sku-choice li:has(:checked)", "parka-s", "parka-l")
+		b.screenshotViewport("light-resume-after-defect")
+		b.clickButton("Resume")
+		b.waitForMessage("2 SKUs resumed.")
+		b.expectSKU("parka-m", `sku.paused`)
+		b.waitForSKUCount("prefix=parka-&filter=paused", 1)
+	}
+	b.visit("/#/group/parka", `document.querySelector('.sizes .caption b').textContent === '1 paused'`)
+	b.clickButton("Pause parka")
+	b.clickButton("Pause")
+	b.waitForMessage("2 SKUs paused.")
+	b.visit("/#/group/parka", `document.querySelector('.how').textContent.startsWith('Paused')`)
+	resume("Resume parka")
+
+	b.callAPI("POST", b.adminURL+"/v1/bulk", `{"prefix":"parka-","paused":true}`, nil)
+	b.waitForSKUCount("prefix=parka-&filter=paused", 3)
+	b.selectSearch("parka-", 3)
+	resume("Resume 3 SKUs")
+}
+
+func (b *browser) checkStartOfPausedSKU() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/anorak", `{"on_hand":5}`, nil)
+	b.callAPI("POST", b.adminURL+"/v1/skus/anorak/pause", "", nil)
+	b.selectOnly("anorak")
+	b.chooseFromMenu(".chosen", "Set start")
+	b.fill("dialog [name=at]", "2099-01-05T20:00")
+	b.clickButton("Save")
+	b.waitForMessage("anorak is still paused")
+}
+
+// checkSharedGroup gives another product the name of an existing limit group, in a dialog and in a file.
+func (b *browser) checkSharedGroup() {
+	const warning = "The limit group “winter” already has winter-s, winter-m and winter-l."
+	b.createSizes("winter")
+	b.callAPI("POST", b.adminURL+"/v1/skus/import", "sku,qty\nglove-s,5\nglove-m,5\n", nil)
+	b.selectSearch("glove-", 2)
+	b.chooseFromMenu(".chosen", "Set limit")
+	b.fill("dialog [name=most]", "1")
+	b.click("dialog [value=together]")
+	b.fill("dialog [name=group]", "winter")
+	b.clickButton("Save")
+	b.waitForText(warning)
+	b.screenshotViewport("light-shared-group")
+	b.clickButton("Cancel")
+	b.expectSKU("glove-s", `!sku.limit_group`)
+
+	b.visit("/#/skus", skuListReady)
+	b.uploadFile("winter.csv", "sku,qty,max_per_buyer,limit_group\nwinter-xl,5,1,winter\n")
+	b.clickButton("Import 1 SKU")
+	b.waitForText(warning)
+	b.clickButton("Share the limit")
+	b.expectSKU("winter-xl", `sku.limit_group === 'winter'`)
+}
+
+// checkRestockAfterDraw restocks one size after its draw. The default answer schedules a drop for all sizes before the restock.
+func (b *browser) checkRestockAfterDraw() {
+	now := b.shardTime("demo")
+	policy := fmt.Sprintf(`{"on_hand":0,"max_per_buyer":1,"limit_group":"cape","sale_starts_at":%q,"draw_seconds":60}`, now.Add(-time.Hour).Format(time.RFC3339))
+	for _, sku := range []string{"cape-s", "cape-m"} {
+		b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, policy, nil)
+	}
+	b.visitSKU("cape-s")
+	b.clickButton("Restock")
+	b.fill("dialog [name=quantity]", "4")
+	b.fill("dialog [name=reference]", "DN-7")
+	b.clickButton("Update stock")
+	b.waitForText("cape-s sold out in a draw.")
+	b.checkViewModes("sell-now")
+	b.clickButton("Prepare next drop")
+	b.fill("dialog [name=start]", b.fieldTime(now.Add(-time.Minute).Truncate(time.Minute)))
+	b.clickButton("Schedule drop")
+	b.waitForText("The start must be at least a minute from now.")
+	b.expectSKU("cape-s", `sku.on_hand === 0`)
+	b.fill("dialog [name=start]", "2099-01-05T20:00")
+	b.clickButton("Schedule drop")
+	b.waitForMessage("Added 4 units to cape-s.")
+	for _, sku := range []string{"cape-s", "cape-m"} {
+		b.expectSKU(sku, `sku.sale_starts_at.startsWith('2099') && sku.draw_seconds === 60`)
+	}
+}
+
+func (b *browser) checkKeptPreorders() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/sled", `{"on_hand":0,"backorder_limit":10}`, nil)
+	b.visitSKU("sled")
+	b.clickButton("Restock")
+	b.fill("dialog [name=quantity]", "4")
+	b.clickButton("Update stock")
+	b.clickButton("Keep taking pre-orders")
+	b.expectSKU("sled", `sku.on_hand === 4 && sku.backorder_limit === 10`)
+}
