@@ -117,9 +117,3 @@ export async function askOnObjection(send, allow = '') {
     return askOnObjection(send, allow ? `${allow},${added}` : added);
   }
 }
-
-// confirmImport must precede an import. It gets the summary of the dry run.
-export function confirmImport(/** @type {{warnings?: {code: string, detail: string}[]}} */ {warnings = []}) {
-  const detailOf = (/** @type {string} */ wanted) => warnings.find(({code}) => code === wanted)?.detail;
-  return confirmCheck({warning: detailOf('admits-waiting-buyers'), divergence: detailOf('limit-group-diverges'), old_waitlist: detailOf('old-waitlist')});
-}
