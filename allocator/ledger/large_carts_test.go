@@ -202,7 +202,10 @@ func TestLargeCartsAreWeighted(t *testing.T) {
 	view := c.Freeze()
 	for encoded := range view.CurrentStateEvents("") {
 		count := 0
-		for range allocator.DecodeEvents(encoded) {
+		for _, err := range allocator.DecodeEvents(encoded) {
+			if err != nil {
+				t.Fatal(err)
+			}
 			count++
 		}
 		if count > records.RecordsPerPage {
