@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"regexp"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
@@ -30,29 +29,35 @@ func main() {
 }
 
 func writePages(dir, version string) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
 	root := commands.NewRoot(cli.VersionInfo{Version: version})
-	convertToMarkdown(root, make(map[*pflag.Flag]bool))
+	root.InitDefaultVersionFlag()
+	forEachCommand(root, describeInMarkdown)
+	forEachCommand(root, func(cmd *cobra.Command) { // The descriptions list the flags already.
+		cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) { flag.Hidden = true })
+	})
+	root.Long += "\n\nThe manual starts at /usr/share/doc/stockade/README.md."
 	return doc.GenManTree(root, &doc.GenManHeader{Source: "Stockade " + version}, dir)
 }
 
-// descriptionWidth lets a description fit into 80 columns after man has indented it.
-const descriptionWidth = 70
-
-// markupPattern matches the characters that have a meaning within a line of Markdown.
-var markupPattern = regexp.MustCompile(`[\\*_<>\[\]&]`)
-
-// convertToMarkdown converts the plain help texts of a command and its subcommands, because cobra/doc reads them as
-// Markdown. converted has the flags that are done, since commands can share a flag.
-func convertToMarkdown(cmd *cobra.Command, converted map[*pflag.Flag]bool) {
-	cmd.DisableAutoGenTag = true
-	cmd.Long = "```\n" + cli.ReflowDescription(cmp.Or(cmd.Long, cmd.Short), descriptionWidth) + "```"
-	cmd.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-		if !converted[flag] {
-			converted[flag] = true
-			flag.Usage = markupPattern.ReplaceAllString(flag.Usage, `\$0`)
-		}
-	})
+func forEachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
+	visit(cmd)
 	for _, sub := range cmd.Commands() {
-		convertToMarkdown(sub, converted)
+		forEachCommand(sub, visit)
 	}
+}
+
+// textWidth lets a text fit into 80 columns after man has indented it.
+const textWidth = 70
+
+// describeInMarkdown turns a command's description and flags into verbatim blocks, because cobra/doc reads Markdown. Its
+// own list of flags would omit the names of their values, and show internal defaults.
+func describeInMarkdown(cmd *cobra.Command) {
+	cmd.DisableAutoGenTag = true
+	cmd.InitDefaultHelpFlag()
+	description := cli.ReflowDescription(cmp.Or(cmd.Long, cmd.Short), textWidth)
+	flags := cmd.LocalFlags().FlagUsagesWrapped(textWidth) + cmd.InheritedFlags().FlagUsagesWrapped(textWidth)
+	cmd.Long = "```\n" + description + "```\n\n# OPTIONS\n```\n" + flags + "```"
 }
