@@ -155,7 +155,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 			quantities[c.Field] = addOptional(quantities[c.Field], &number)
 		default:
 			if r.Policy == nil { // Most files have no policy columns, so their rows need no map.
-				r.Policy = make(map[string]any)
+				r.Policy = make(map[string]any, min(r.filledCellCount, len(columns)))
 			}
 			r.Policy[c.Field] = value
 		}

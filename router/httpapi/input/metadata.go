@@ -31,6 +31,9 @@ func (d *Decoder) readMetadata(l *constraint, current []byte) []byte {
 // applyMergePatch applies a JSON merge patch (RFC 7396) to the object current, which may be nil. Both must be valid
 // JSON.
 func applyMergePatch(current, patch []byte) []byte {
+	if bytes.Equal(current, patch) && !bytes.Contains(patch, []byte("null")) { // Most rows of an export are unedited.
+		return patch
+	}
 	parse := func(object []byte) (tree map[string]any) {
 		d := json.NewDecoder(bytes.NewReader(object))
 		d.UseNumber()
