@@ -46,6 +46,7 @@ func TestEmptyRowsAndCellsAllocateNothing(t *testing.T) {
 		"quoted cells":          text(`"",""` + "\n"),
 		"omitted rows":          sheet(""),
 		"formatted rows":        sheet(`<row r="#" ht="20" hidden="false"/>`),
+		"visible rows":          sheet(`<row r="#" hidden="0"></row>`),
 		"formatted cells":       sheet(`<row r="#"><c r="A#" s="1"/><c r="B#" s="1"></c></row>`),
 		"cells without a place": sheet(`<row r="#"><c s="1"/><c s="1" /></row>`),
 	} {
@@ -134,6 +135,41 @@ func TestWorkbookThatLacksMemoryIsRejectedEarly(t *testing.T) {
 	}
 	if claims, err := read(exact * 98 / 100); !errors.Is(err, errFull) || claims > 2*forecastRows {
 		t.Errorf("with too little memory, Read returned %v after %d claims, want an error after about %d", err, claims, forecastRows)
+	}
+}
+
+// largestClaim returns the most memory that the reading of a valid file claims.
+func largestClaim(t *testing.T, data string) (largest int64) {
+	t.Helper()
+	_, err := Read(strings.NewReader(data), Options{ClaimMemory: func(bytes int64) error {
+		largest = max(largest, bytes)
+		return nil
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return largest
+}
+
+func TestPreparedRowsClaimNoMemoryAsStock(t *testing.T) {
+	const prepared = 5000
+	stock := numberedLines(stockRowXML, forecastRows+200)
+	template := strings.Repeat(`<row><c/><c/><c><v>7</v></c><c t="str"><v>pcs</v></c></row>`, prepared)
+	growth := largestClaim(t, stockWorkbook(t, stock+template)) - largestClaim(t, stockWorkbook(t, stock))
+	if perRow := growth / prepared; perRow >= memoryPerRow {
+		t.Errorf("a prepared row claims %d bytes, want less than the %d of a stored row", perRow, memoryPerRow)
+	}
+}
+
+func TestMergedRangesClaimMemory(t *testing.T) {
+	const count = 1000
+	claimWith := func(reference string) int64 {
+		merged := "<mergeCells>" + strings.Repeat(`<mergeCell ref="`+reference+`"/>`, count) + "</mergeCells>"
+		rows := stockHeadingsXML + numberedLines(stockRowXML, 100)
+		return largestClaim(t, workbookWithSheet(t, "<worksheet><sheetData>"+rows+"</sheetData>"+merged+"</worksheet>"))
+	}
+	if growth := claimWith("C2:D2") - claimWith("C2:C2"); growth < count*memoryPerMergedRange {
+		t.Errorf("%d merged ranges claim %d bytes, want %d each", count, growth, memoryPerMergedRange)
 	}
 }
 

@@ -18,6 +18,8 @@ const (
 	memoryPerCellByte   = 4
 	memoryPerXMLByte    = 2
 	memoryPerXMLElement = 128 // An element that excelize decodes into a struct.
+
+	memoryPerMergedRange = 72 // It includes the copy that a growing slice makes.
 )
 
 // MemoryPerError is the memory for each further error of a row, including its part of the summary.

@@ -1,41 +1,54 @@
 package stockfile
 
-import "bytes"
+import (
+	"bytes"
+	"cmp"
+)
 
-// The functions in this file look only at the names of a sheet's tags, which is many times faster than decoding them. They
-// read no values, and leave all damage for the decoder to report.
+// The functions in this file look only at the tags of a sheet, and read no values. They exist for the work that must not
+// cost as much as decoding: a template can have millions of formatted empty cells, and an oversized sheet must be rejected
+// at once. The decoder reports all damage, except that in the attributes of a dropped element.
 
-// sheetOutline is what must be known about a sheet before its rows are decoded.
-type sheetOutline struct {
-	// filledRows counts the rows with at least two values that are not formulas. Templates often have formats, formulas or
-	// row numbers far below their data.
-	filledRows int
-	// mergeCells is the XML from the start of that element, which follows the rows. It is nil if no cells are merged.
-	mergeCells []byte
-}
-
-// outlineSheet returns the outline of a sheet's XML.
-func outlineSheet(content []byte) (outline sheetOutline) {
-	values := 0
+// findMergeCells returns a sheet's XML from the start of the element mergeCells, which follows the rows. It returns nil if no
+// cells are merged.
+func findMergeCells(content []byte) (mergeCells []byte) {
 	for len(content) > 0 {
 		tag := firstTag(content)
-		switch name := tag.name(); {
-		case !tag.isEnd() && string(name) == "mergeCells":
-			outline.mergeCells = content
-		case !tag.isEnd() && string(name) == "f":
-			values--
-		case !tag.isEnd():
-		case string(name) == "v" || string(name) == "is":
-			values++
-		case string(name) == "row":
-			if values > 1 {
-				outline.filledRows++
-			}
-			values = 0
+		if !tag.isEnd() && string(tag.name()) == "mergeCells" {
+			mergeCells = content
 		}
 		content = content[len(tag):]
 	}
-	return outline
+	return mergeCells
+}
+
+// countFilledRows returns the number of rows that have a value in the SKU column and in another one. A formula is no value.
+// Templates often have formats, formulas, row numbers or units far below their data.
+func countFilledRows(content []byte, skuIndex int) (count int) {
+	var columnNumber int
+	var isFormula, hasSKU, hasOtherValue bool
+	for len(content) > 0 {
+		tag := firstTag(content)
+		switch name := tag.name(); {
+		case !tag.isEnd() && string(name) == "c":
+			columnNumber = cmp.Or(tag.columnNumber(), columnNumber+1)
+			isFormula = false
+		case string(name) == "f":
+			isFormula = true
+		case !tag.isEnd():
+		case !isFormula && (string(name) == "v" || string(name) == "is"):
+			hasSKU = hasSKU || columnNumber == skuIndex+1
+			hasOtherValue = hasOtherValue || columnNumber != skuIndex+1
+		case string(name) == "row":
+			if hasSKU && hasOtherValue {
+				count++
+			}
+			columnNumber = 0
+			hasSKU, hasOtherValue = false, false
+		}
+		content = content[len(tag):]
+	}
+	return count
 }
 
 // dropEmptyElements removes the empty cells and rows of a sheet, unless the position of a later one depends on them. It keeps
@@ -86,8 +99,10 @@ func measureIfEmpty(content []byte, start rawTag) (length int, isEmpty bool) {
 	return len(start), false
 }
 
-// isVisibleByAttribute recognizes the attribute that LibreOffice writes in every visible row.
-func isVisibleByAttribute(tag rawTag) bool { return bytes.Contains(tag, []byte(` hidden="false"`)) }
+// isVisibleByAttribute recognizes the attribute that some programs write in every visible row.
+func isVisibleByAttribute(tag rawTag) bool {
+	return bytes.Contains(tag, []byte(` hidden="false"`)) || bytes.Contains(tag, []byte(` hidden="0"`))
+}
 
 // rawTag is an XML tag together with the text that follows it.
 type rawTag []byte
@@ -103,6 +118,18 @@ func firstTag(content []byte) rawTag {
 }
 
 func (t rawTag) isEnd() bool { return len(t) > 1 && t[1] == '/' }
+
+// columnNumber returns the column that the tag of a cell names, from 1. It returns 0 if the tag has no position.
+func (t rawTag) columnNumber() (number int) {
+	_, position, _ := bytes.Cut(t, []byte(" r="))
+	for _, letter := range bytes.TrimLeft(position, `"'$`) {
+		if letter < 'A' || letter > 'Z' {
+			break
+		}
+		number = number*26 + int(letter-'A') + 1
+	}
+	return number
+}
 
 // name returns the name of the tag's element, without a namespace prefix.
 func (t rawTag) name() []byte {

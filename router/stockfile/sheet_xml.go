@@ -91,9 +91,8 @@ func (b *workbook) openSheet(name string, t *table) *sheetReader {
 	}
 	s.content = dropEmptyElements(b.partContent(part))
 	b.Pkg.Store(part, s.content)
-	outline := outlineSheet(s.content)
-	t.forecast.filledRows = outline.filledRows
-	s.readMergedRanges(outline.mergeCells)
+	t.forecast.sheetXML = s.content
+	s.readMergedRanges(findMergeCells(s.content))
 	return s
 }
 
@@ -109,6 +108,10 @@ func (s *sheetReader) readMergedRanges(content []byte) {
 		spansColumns := lastColumn > firstColumn
 		if startErr != nil || endErr != nil || lastLine <= firstLine && !spansColumns {
 			continue
+		}
+		s.err = s.table.UseMemory(memoryPerMergedRange)
+		if s.err != nil {
+			return
 		}
 		s.mergedRanges = append(s.mergedRanges, mergedRange{firstLine, max(firstLine, lastLine), firstColumn - 1, spansColumns})
 		if lastLine > firstLine {

@@ -75,8 +75,8 @@ func scanPart(part *zip.File) (elements int, err error) {
 
 // sizeForecast predicts the size of a sheet from its first stored rows.
 type sizeForecast struct {
-	filledRows       int // See sheetOutline. It is 0 for a file that is not a workbook.
-	smallestRowBytes int // The least memory that a stored row has needed.
+	sheetXML         []byte // It is nil for a file that is not a workbook, and once the sheet has been read.
+	smallestRowBytes int    // The least memory that a stored row has needed.
 }
 
 // checkForecast is called with the line and the memory of each stored row. After forecastRows, it returns an error if the rest of the
@@ -84,16 +84,17 @@ type sizeForecast struct {
 func (t *table) checkForecast(line, rowBytes int) error {
 	f := &t.forecast
 	f.smallestRowBytes = min(cmp.Or(f.smallestRowBytes, rowBytes), rowBytes)
-	if len(t.Rows) != forecastRows {
+	if len(t.Rows) != forecastRows || f.sheetXML == nil {
 		return nil
 	}
-	if !t.NoRowLimit && f.filledRows > t.lastHeadingLine+maxFilledRows {
+	filledRows := countFilledRows(f.sheetXML, t.columnFor("sku").index)
+	if !t.NoRowLimit && filledRows > t.lastHeadingLine+maxFilledRows {
 		return errTooManyRows
 	}
-	if f.filledRows <= line {
+	if filledRows <= line {
 		return nil
 	}
 	// The same share of the remaining lines, such as repeated headings, is assumed not to be stored.
-	remainingRows := (f.filledRows - line) * forecastRows / (line - t.lastHeadingLine)
+	remainingRows := (filledRows - line) * forecastRows / (line - t.lastHeadingLine)
 	return t.memory.claimWithTemporary(int64(remainingRows) * int64(f.smallestRowBytes))
 }

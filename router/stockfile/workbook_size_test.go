@@ -60,9 +60,10 @@ func TestOnlyFilledRowsMakeSheetOversized(t *testing.T) {
 	for cells, want := range map[string]int{
 		"<c><v>1</v></c><c><is><t>A</t></is></c>": 3,
 		"<c><v>1</v></c><c><f>A1</f><v>1</v></c>": 0,
+		`<c r="B1"><v>1</v></c><c><v>1</v></c>`:   0,
 	} {
 		rows := strings.Repeat(withNamespacePrefix("<row>"+cells+"</row>"), 3)
-		if got := outlineSheet([]byte(rows)).filledRows; got != want {
+		if got := countFilledRows([]byte(rows), 0); got != want {
 			t.Errorf("a sheet with rows of %s has %d filled rows, want %d", cells, got, want)
 		}
 	}
