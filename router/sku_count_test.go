@@ -11,7 +11,8 @@ import (
 
 // TestCountBySoldOut checks the counts, and that the router reads only the SKUs that their anchor shard cannot decide.
 func TestCountBySoldOut(t *testing.T) {
-	const inStock, soldOut, bundles = 20, shardrpc.MaxSKUsPerListOrLookup + 1, 2
+	// Each of three anchor shards has more than one page of sold-out SKUs.
+	const inStock, soldOut, bundles = 20, 3*shardrpc.MaxSKUsPerListOrLookup + 300, 2
 	for _, test := range []struct {
 		name         string
 		shards       int

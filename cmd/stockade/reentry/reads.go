@@ -2,6 +2,7 @@ package reentry
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strconv"
@@ -15,6 +16,8 @@ const (
 	stockPath = "/v1/stock"
 	// pageSize is the largest number of SKUs or reservations that one request can read.
 	pageSize = 1000
+	// maxQueryBytes is the room for names in the body of a stock query.
+	maxQueryBytes = 60_000
 )
 
 // readSKUs returns the current state of those SKUs that exist.
@@ -27,7 +30,7 @@ func readSKUs(ctx context.Context, cluster API, skus []string) (map[string]*api.
 		}
 	}
 	byName := make(map[string]*api.SKU, len(names))
-	for part := range slices.Chunk(names, pageSize) {
+	for part := range slices.Chunk(names, skusPerQuery(names)) {
 		request := post(stockPath, api.AvailabilityRequest{SKUs: part})
 		request.Query = map[string]string{"consistency": "strong"}
 		var page api.SKUList
@@ -45,6 +48,16 @@ func readSKUs(ctx context.Context, cluster API, skus []string) (map[string]*api.
 		}
 	}
 	return all, nil
+}
+
+// skusPerQuery returns how many of the names fit into one stock query, whichever they are.
+func skusPerQuery(names []string) int {
+	count := pageSize
+	for _, name := range names {
+		encoded, _ := json.Marshal(name) // Every string has an encoding.
+		count = min(count, maxQueryBytes/(len(encoded)+len(",")))
+	}
+	return count
 }
 
 // listOpenReservations returns the selected open reservations and waitlist entries, oldest first.

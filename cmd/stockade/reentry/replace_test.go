@@ -140,3 +140,20 @@ func TestPreorderReturnsItsUnitsBeforeTheyAreSoldAgain(t *testing.T) {
 		t.Errorf("the run entered %v, want both orders:\n%s", ids, describeProblems(report))
 	}
 }
+
+func TestPreorderThatNeedsACancellationKeepsItsPlace(t *testing.T) {
+	s := newScenario(map[string]int64{"tee": 3})
+	s.skus["tee"].BackorderLimit = 9
+	s.unpaid("older", "tee")
+	s.unpaid("newer", "tee")
+	s.order("a", "", missing.OrderLine{SKU: "tee", Sold: 2})
+	s.order("b", "", one("tee"))
+	s.mustApply(t)
+	var entered []string
+	for _, r := range s.reservations {
+		entered = append(entered, r.id)
+	}
+	if want := []string{"older", "newer", "new-a", "new-b"}; !slices.Equal(entered, want) {
+		t.Errorf("the reservations were created as %v, want %v", entered, want)
+	}
+}

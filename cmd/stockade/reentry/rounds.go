@@ -12,18 +12,24 @@ import (
 // An order takes all of its units before it returns some of them, and a later order may need the returned units. Such orders
 // are entered in rounds. A round has the orders that fit into the current stock together, and ends with their returns. The orders
 // of each SKU stay in the sequence of the old cluster, in which each of them did fit.
+//
+// A pre-order that needs the units of an unpaid reservation also ends its round, so that no later one takes its place in the queue.
 
 func everySKU(string) bool { return true }
 
 // enterInRounds enters orders that may need each other's returned units. isTight selects the SKUs for which that is possible.
 func (r *run) enterInRounds(ctx context.Context, route orderRoute, orders []*order, isTight func(sku string) bool) error {
 	for len(orders) > 0 {
-		stocks, err := readSKUs(ctx, r.cluster, contestedSKUs(orders, isTight))
+		skus := make(map[string]skuInRound)
+		if route.isSerial {
+			r.markUnpaidSKUs(skus, orders)
+		}
+		stocks, err := readSKUs(ctx, r.cluster, slices.AppendSeq(contestedSKUs(orders, isTight), maps.Keys(skus)))
 		if err != nil {
 			return err
 		}
 		var round []*order
-		round, orders = r.nextRound(orders, stocks, isTight)
+		round, orders = r.nextRound(orders, skus, stocks, isTight)
 		if err := r.enter(ctx, route, round); err != nil {
 			return err
 		}
@@ -48,17 +54,29 @@ func contestedSKUs(orders []*order, isTight func(sku string) bool) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(isReturned)), func(sku string) bool { return numOrders[sku] < 2 || !isTight(sku) })
 }
 
-// skuInRound is what the orders of a round do to one SKU.
-type skuInRound struct {
-	soldUnits int64
-	hasReturn bool
-	isClosed  bool // An order of the SKU waits for a later round, so the orders after it must wait too.
+// markUnpaidSKUs adds those SKUs of the orders to a round whose unpaid reservations may be canceled.
+func (r *run) markUnpaidSKUs(skus map[string]skuInRound, orders []*order) {
+	for _, o := range orders {
+		for _, l := range o.Lines {
+			if len(r.unpaidLeft[l.SKU]) > 0 {
+				skus[l.SKU] = skuInRound{mayFreeUnits: true}
+			}
+		}
+	}
 }
 
-// nextRound selects the orders of the next round. stocks has the contested SKUs. Orders that cannot get their units are in
-// neither result.
-func (r *run) nextRound(orders []*order, stocks map[string]*api.SKU, isTight func(sku string) bool) (round, later []*order) {
-	skus := make(map[string]skuInRound)
+// skuInRound is what the orders of a round do to one SKU.
+type skuInRound struct {
+	soldUnits    int64
+	mayFreeUnits bool // The round can end with a return or a cancellation.
+	isClosed     bool // An order of the SKU waits for a later round, so the orders after it must wait too.
+}
+
+// nextRound selects the orders of the next round. stocks has the contested SKUs, and those in skus. Orders that cannot
+// get their units are in neither result.
+func (r *run) nextRound(
+	orders []*order, skus map[string]skuInRound, stocks map[string]*api.SKU, isTight func(sku string) bool,
+) (round, later []*order) {
 	for _, o := range orders {
 		if o.lacksUnits() && r.hasExhaustedSKU(o, stocks) {
 			continue
@@ -72,7 +90,7 @@ func (r *run) nextRound(orders []*order, stocks map[string]*api.SKU, isTight fun
 		for i, l := range o.Lines {
 			if s := skus[l.SKU]; isTight(l.SKU) {
 				skus[l.SKU] = skuInRound{
-					soldUnits: s.soldUnits + l.Sold, hasReturn: s.hasReturn || returnedUnits(&o.Lines[i]) > 0, isClosed: mustWait,
+					soldUnits: s.soldUnits + l.Sold, mayFreeUnits: s.mayFreeUnits || returnedUnits(&o.Lines[i]) > 0, isClosed: mustWait,
 				}
 			}
 		}
@@ -85,7 +103,7 @@ func (s skuInRound) admits(l *missing.OrderLine, stock *api.SKU) bool {
 	if s.isClosed {
 		return false
 	}
-	if stock == nil || s.soldUnits == 0 || !s.hasReturn && returnedUnits(l) == 0 {
+	if stock == nil || s.soldUnits == 0 || !s.mayFreeUnits && returnedUnits(l) == 0 {
 		return true
 	}
 	units := stock.Available
