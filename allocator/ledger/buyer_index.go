@@ -132,24 +132,29 @@ func (c *buyerCounters) removeFromIndex(index uint32) {
 	x.listed[e.buyer] = slices.Delete(list, first+offset, first+offset+1)
 }
 
+// isValidList reports whether the counters in a list all have the same buyer, and are sorted by bucket.
+func (c *buyerCounters) isValidList(list []uint32) bool {
+	isForeign := func(index uint32) bool { return c.entries.At(index).buyer != c.entries.At(list[0]).buyer }
+	byBucket := func(a, b uint32) int { return cmp.Compare(c.entries.At(a).bucket, c.entries.At(b).bucket) }
+	return !slices.ContainsFunc(list, isForeign) && slices.IsSortedFunc(list, byBucket)
+}
+
 // checkIndex verifies that the index contains exactly the counters that have a buyer.
 func (c *buyerCounters) checkIndex() error {
-	numInListed := 0
-	for buyer, list := range c.byBuyer.listed {
-		numInListed += len(list)
-		isForeign := func(index uint32) bool { return c.entries.At(index).buyer != buyer }
-		byBucket := func(a, b uint32) int { return cmp.Compare(c.entries.At(a).bucket, c.entries.At(b).bucket) }
-		if len(list) == 0 || slices.ContainsFunc(list, isForeign) || !slices.IsSortedFunc(list, byBucket) {
-			return invariantErrorf("invalid list of per-buyer counters %v", list)
-		}
-	}
-	numWithBuyer := 0
+	var numWithBuyer, numLists, numInListed int
 	for index := range uint32(c.entries.Len()) {
 		e := c.entries.At(index)
 		if e.units == 0 || e.buyer == (allocator.BuyerHash{}) {
 			continue
 		}
 		numWithBuyer++
+		if list := c.byBuyer.listed[e.buyer]; len(list) > 0 && list[0] == index {
+			numLists++
+			numInListed += len(list)
+			if !c.isValidList(list) {
+				return invariantErrorf("invalid list of per-buyer counters %v", list)
+			}
+		}
 		if !c.isOutdated(e) { // checkBuyerCounters searches for each current counter.
 			continue
 		}
@@ -160,6 +165,9 @@ func (c *buyerCounters) checkIndex() error {
 		if !slices.Contains(indexes, index) {
 			return invariantErrorf("per-buyer counter %d is not indexed", index)
 		}
+	}
+	if numLists != len(c.byBuyer.listed) {
+		return invariantErrorf("counted %d lists of per-buyer counters, expected %d", numLists, len(c.byBuyer.listed))
 	}
 	if numInListed != c.byBuyer.numInListed || numWithBuyer != c.byBuyer.len() {
 		return invariantErrorf("%d per-buyer counters have a buyer, but %d are indexed", numWithBuyer, c.byBuyer.len())

@@ -43,19 +43,26 @@ func (s *stock) updateLimitGroups(bucketNo uint32, before, after *allocator.Poli
 
 // checkLimitGroups verifies that the members of the limit groups match the policies.
 func (s *stock) checkLimitGroups() error {
+	var groups []allocator.LimitGroup
 	sizes := make(map[allocator.LimitGroup]int)
 	for bucketNo := range uint32(s.buckets.Len()) {
 		b := s.at(bucketNo)
 		if !inLimitGroup(&b.policy) {
 			continue
 		}
+		if sizes[b.policy.LimitGroup] == 0 {
+			groups = append(groups, b.policy.LimitGroup)
+		}
 		sizes[b.policy.LimitGroup]++
 		if members := s.limitGroups[b.policy.LimitGroup]; !members.contains(bucketNo) {
 			return invariantErrorf("SKU %s is missing from its limit group", b.sku())
 		}
 	}
-	for group, members := range s.limitGroups {
-		if members.size == 0 || members.size != sizes[group] {
+	if len(groups) != len(s.limitGroups) {
+		return invariantErrorf("counted %d limit groups, expected %d", len(groups), len(s.limitGroups))
+	}
+	for _, group := range groups {
+		if members := s.limitGroups[group]; members.size != sizes[group] {
 			return invariantErrorf("counted %d SKUs in limit group %s, expected %d", sizes[group], group.String(), members.size)
 		}
 	}
