@@ -69,8 +69,9 @@ func (s *State) onUnitsOrPolicyReceived(bucketNo uint32, m *allocator.Message) {
 		s.sendSurplusToAnchor(bucketNo, s.messageKindsForAvailableUnits())
 		return
 	}
-	if at, listed := s.waitlists.find(bucketNo); listed && m.Kind.CarriesAvailableUnits() {
-		s.waitlists.lists[at].shouldSetAside = false
+	if b.hasWaitlist && m.Kind.CarriesAvailableUnits() {
+		s.waitlists.edit(bucketNo).shouldSetAside = false
+		s.noteIfUnsettled(bucketNo) // A message without units does not touch the bucket.
 	}
 }
 

@@ -54,11 +54,15 @@ func (s *persistentState) shortfall(b *bucket) allocator.Quantity {
 	return max(0, -b.unassignedInStock())
 }
 
+// backorderLimitAdjustment returns the change of the available units that applyBackorderLimit would make.
+func (b *bucket) backorderLimitAdjustment() allocator.Quantity {
+	return max(b.policy.BackorderLimit-b.unitsNotInStock, -b.accounts[accountAvailable])
+}
+
 // applyBackorderLimit adjusts the available units so that bucket.unitsNotInStock equals the backorder limit. It can
 // only remove units that are still available.
 func (s *State) applyBackorderLimit(bucketNo uint32) {
-	b := s.stock.at(bucketNo)
-	if change := max(b.policy.BackorderLimit-b.unitsNotInStock, -b.accounts[accountAvailable]); change != 0 {
+	if change := s.stock.at(bucketNo).backorderLimitAdjustment(); change != 0 {
 		s.stock.adjust(bucketNo, change)
 		s.noteRemoval(bucketNo, -change)
 		s.stock.edit(bucketNo).unitsNotInStock += change

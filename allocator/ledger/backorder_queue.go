@@ -23,13 +23,16 @@ type backorderQueues struct {
 	unshippedInUnfilledPreorders allocator.Quantity
 }
 
+func (l *backorderQueues) numTickets() int { return len(l.confirmed.tickets) + len(l.reserved.tickets) }
+
 // ticketQueue contains backorder tickets in the order of their arrival.
 type ticketQueue struct {
 	tickets           []ticket
 	unitsGivenToFirst uint32 // The units that the first ticket has already received.
 }
 
-func (q *ticketQueue) pop() {
+func (s *stock) popTicket(q *ticketQueue) {
+	s.numBackorderTickets--
 	q.tickets = q.tickets[1:]
 	q.unitsGivenToFirst = 0
 	if len(q.tickets) == 0 {
@@ -62,8 +65,7 @@ func (s *stock) hasBackorderTickets(b *bucket) bool {
 	if b.backorderQueuesRef == 0 {
 		return false
 	}
-	l := s.backorderQueues.At(b.backorderQueuesRef - 1)
-	return len(l.confirmed.tickets)+len(l.reserved.tickets) > 0
+	return s.backorderQueues.At(b.backorderQueuesRef-1).numTickets() > 0
 }
 
 // requestBackorderTicket gives a line a ticket for its backordered units at the SKU's anchor. kind is
@@ -85,13 +87,14 @@ func (s *State) requestBackorderTicket(
 // obsolete quickly, so their queue keeps only the newest MaxWaitlistEntries tickets.
 func (s *State) enqueueBackorderTicket(kind allocator.MessageKind, bucketNo uint32, t ticket) {
 	queues := s.stock.editBackorderQueues(bucketNo)
+	s.stock.numBackorderTickets++
 	if kind == allocator.MessageBackorderSold {
 		queues.confirmed.tickets = append(queues.confirmed.tickets, t)
 		return
 	}
 	queues.reserved.tickets = append(queues.reserved.tickets, t)
 	if len(queues.reserved.tickets) > MaxWaitlistEntries {
-		queues.reserved.pop()
+		s.stock.popTicket(&queues.reserved)
 	}
 }
 
@@ -121,7 +124,7 @@ func (s *State) serveBackorderTickets(bucketNo uint32) {
 		s.adjustIssuedBackorders(bucketNo, -used)
 		q.unitsGivenToFirst += uint32(units)
 		if q.unitsGivenToFirst == t.units || used < units {
-			q.pop()
+			s.stock.popTicket(q)
 		}
 	}
 }
@@ -132,13 +135,11 @@ func (s *State) serveDeferredTickets() error {
 		return nil
 	}
 	s.hasDeferredTickets = false
-	for i := range uint32(s.stock.backorderQueues.Len()) {
-		if bucketNo := s.stock.backorderQueues.At(i).bucket; s.stock.hasBackorderTickets(s.stock.at(bucketNo)) {
-			s.settleAvailableUnits(bucketNo)
-		}
+	for _, bucketNo := range s.unsettledBucketsWithTickets() {
+		s.settleAvailableUnits(bucketNo)
 	}
 	s.emitPreorderAndWaitlistEvents()
-	return s.stock.checkAndClearTouched()
+	return s.checkAndClearTouched()
 }
 
 // onBackorderMessage handles a message that is about backordered units but carries no units.
@@ -159,6 +160,7 @@ func (s *State) onBackorderMessage(bucketNo uint32, from allocator.ShardID, m *a
 func (s *State) dropBackorderTickets(bucketNo uint32) {
 	if s.stock.hasBackorderTickets(s.stock.at(bucketNo)) {
 		l := s.stock.editBackorderQueues(bucketNo)
+		s.stock.numBackorderTickets -= l.numTickets()
 		l.confirmed, l.reserved = ticketQueue{}, ticketQueue{}
 	}
 }

@@ -174,9 +174,11 @@ type stock struct {
 	unitChanges              unitChanges                        // The changes of the current log entry.
 
 	// numAnchoredFlows counts the flows of the buckets that this shard anchors. It is not part of a snapshot.
-	numAnchoredFlows int
-	guestLimits      guestLimits
-	groupSpellings   groupSpellings
+	numAnchoredFlows    int
+	numBackorderTickets int
+	unsettledBuckets    bucketSet // See unsettled.go.
+	guestLimits         guestLimits
+	groupSpellings      groupSpellings
 }
 
 func newStock() stock {
@@ -410,14 +412,15 @@ func (s *stock) setMetadata(bucketNo uint32, text []byte) {
 	*m = append([]byte(nil), text...)
 }
 
-// checkAndClearTouched checks the invariant of every bucket that has changed.
-func (s *stock) checkAndClearTouched() error {
-	for _, bucketNo := range s.touchedBuckets {
-		if err := s.at(bucketNo).checkInvariant(); err != nil {
+// checkAndClearTouched checks the invariant of every bucket that has changed, and notes the unsettled ones.
+func (s *State) checkAndClearTouched() error {
+	for _, bucketNo := range s.stock.touchedBuckets {
+		if err := s.stock.at(bucketNo).checkInvariant(); err != nil {
 			return err
 		}
+		s.noteIfUnsettled(bucketNo)
 	}
-	s.touchedBuckets = s.touchedBuckets[:0]
+	s.stock.touchedBuckets = s.stock.touchedBuckets[:0]
 	return nil
 }
 
@@ -431,11 +434,7 @@ func (s *stock) estimateMemory() int64 {
 		queuesSize      = 80
 		ticketSize      = 16
 	)
-	queueBytes := int64(s.backorderQueues.Cap()) * queuesSize
-	for i := range uint32(s.backorderQueues.Len()) {
-		l := s.backorderQueues.At(i)
-		queueBytes += int64(len(l.confirmed.tickets)+len(l.reserved.tickets)) * ticketSize
-	}
+	queueBytes := int64(s.backorderQueues.Cap())*queuesSize + int64(s.numBackorderTickets)*ticketSize
 	return queueBytes + int64(s.buckets.Cap())*bucketSize + int64(s.flows.Cap())*flowSize +
 		int64(s.metadata.Cap())*sliceSize + int64(s.movementLogs.Cap())*movementLogSize +
 		s.metadataBytes + s.byName.MemoryBytes()

@@ -1,8 +1,6 @@
 package ledger
 
 import (
-	"slices"
-
 	"stockade/allocator"
 	"stockade/allocator/internal/container"
 	"stockade/allocator/internal/records"
@@ -30,7 +28,7 @@ type buyerCounters struct {
 	copyOnWriteEpoch uint64
 
 	resets     buyerResets
-	grownLines []grownLine // Sorted by sequence number and bucket.
+	grownLines container.SortedList[grownLine]
 
 	// keepsBuyersAfterSplit is set in the shard that was the only active one before a split. See reassignedToOtherHome.
 	keepsBuyersAfterSplit bool
@@ -45,7 +43,7 @@ func (c *buyerCounters) freeze() buyerCounters {
 		entries:      c.entries.Freeze(),
 		firstFreeRef: c.firstFreeRef,
 		resets:       c.resets.freeze(),
-		grownLines:   slices.Clone(c.grownLines),
+		grownLines:   c.grownLines.Freeze(),
 	}
 }
 
@@ -149,7 +147,7 @@ func (c *buyerCounters) reset(ref uint32) {
 func (c *buyerCounters) estimateMemory() int64 {
 	const entryBytes, grownLineBytes = 40, 24
 	return int64(c.entries.Cap())*entryBytes + c.byBuyer.estimateMemory() +
-		c.resets.estimateMemory() + int64(cap(c.grownLines))*grownLineBytes
+		c.resets.estimateMemory() + int64(c.grownLines.Len())*grownLineBytes
 }
 
 // readOrResetBuyerCountIdempotently applies an allocator.CountBuyerUnits. Its key outlives the SKU, because this shard

@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"cmp"
-	"slices"
 
 	"stockade/allocator"
 	"stockade/allocator/internal/container"
@@ -23,7 +22,7 @@ const maxCountersSweptPerTimestamp = 8192
 
 // buyerResets contains the latest resets of per-buyer counts. It is empty before format 7.
 type buyerResets struct {
-	ofBuckets        []bucketReset // Sorted by bucket.
+	ofBuckets        container.SortedList[bucketReset]
 	ofBuyers         container.PagedArray[buyerReset]
 	byBuyerAndBucket container.Index // The index of ofBuyers.
 	numToSweep       uint32          // Outdated counters below this index may still have purged units.
@@ -36,6 +35,9 @@ type bucketReset struct {
 	lastSeq    uint64
 }
 
+// Compare orders resets by bucket.
+func (r bucketReset) Compare(other bucketReset) int { return cmp.Compare(r.bucket, other.bucket) }
+
 // buyerReset is the latest reset of one buyer's count for a bucket.
 type buyerReset struct {
 	buyer   allocator.BuyerHash // Zero after the buyer was erased.
@@ -43,23 +45,16 @@ type buyerReset struct {
 	bucket  uint32
 }
 
-func (r *buyerResets) isEmpty() bool { return len(r.ofBuckets) == 0 && r.ofBuyers.Len() == 0 }
+func (r *buyerResets) isEmpty() bool { return r.ofBuckets.Len() == 0 && r.ofBuyers.Len() == 0 }
 
 func (r *buyerResets) freeze() buyerResets {
-	return buyerResets{ofBuckets: slices.Clone(r.ofBuckets), ofBuyers: r.ofBuyers.Freeze(), numToSweep: r.numToSweep}
-}
-
-// searchBucket returns the index of a bucket in ofBuckets. If it has no entry, it returns the insertion point and false.
-func (r *buyerResets) searchBucket(bucket uint32) (at int, ok bool) {
-	return slices.BinarySearchFunc(r.ofBuckets, bucket, func(e bucketReset, bucket uint32) int {
-		return cmp.Compare(e.bucket, bucket)
-	})
+	return buyerResets{ofBuckets: r.ofBuckets.Freeze(), ofBuyers: r.ofBuyers.Freeze(), numToSweep: r.numToSweep}
 }
 
 // ofBucket returns the latest reset of all buyers of a bucket, or the zero value if there was none.
 func (r *buyerResets) ofBucket(bucket uint32) bucketReset {
-	if at, ok := r.searchBucket(bucket); ok {
-		return r.ofBuckets[at]
+	if reset := r.ofBuckets.Find(bucketReset{bucket: bucket}); reset != nil {
+		return *reset
 	}
 	return bucketReset{}
 }
@@ -78,7 +73,7 @@ func (r *buyerResets) findBuyer(buyer *allocator.BuyerHash, bucket uint32) (inde
 // estimateMemory returns the approximate number of bytes that the resets use.
 func (r *buyerResets) estimateMemory() int64 {
 	const bucketResetBytes, buyerResetBytes = 16, 32
-	return int64(cap(r.ofBuckets))*bucketResetBytes + int64(r.ofBuyers.Cap())*buyerResetBytes + r.byBuyerAndBucket.MemoryBytes()
+	return int64(r.ofBuckets.Len())*bucketResetBytes + int64(r.ofBuyers.Cap())*buyerResetBytes + r.byBuyerAndBucket.MemoryBytes()
 }
 
 // isOutdated reports whether all buyers were reset after a counter was created. The counter must be in use.
@@ -125,12 +120,9 @@ func (c *buyerCounters) eraseBuyerResets(cmd *allocator.EraseBuyer) {
 func (s *State) resetAllBuyers(cmd *allocator.ResetBuyerCounts) {
 	resets := &s.buyerCounters.resets
 	for _, bucketNo := range s.bucketsOfSKUAndGroup(cmd.SKU, cmd.LimitGroup) {
-		at, ok := resets.searchBucket(bucketNo)
-		if !ok {
-			resets.ofBuckets = slices.Insert(resets.ofBuckets, at, bucketReset{bucket: bucketNo})
-		}
-		resets.ofBuckets[at].generation++
-		resets.ofBuckets[at].lastSeq = s.records.LastSeq()
+		reset := resets.ofBuckets.Edit(bucketReset{bucket: bucketNo}, s.buyerCounters.copyOnWriteEpoch)
+		reset.generation++
+		reset.lastSeq = s.records.LastSeq()
 		resets.numToSweep = uint32(s.buyerCounters.entries.Len())
 	}
 }

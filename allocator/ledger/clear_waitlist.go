@@ -20,13 +20,13 @@ func (s *State) clearWaitlist(cmd *allocator.ClearWaitlist) (final bool) {
 		return false
 	}
 	s.result.UnitCount = cmd.CanceledBefore
-	at, ok := s.waitlists.find(bucketNo)
-	if !ok {
+	list := s.waitlists.find(bucketNo)
+	if list == nil {
 		return true
 	}
 	var kept []waitlistEntry
 	canceled := 0
-	for _, entry := range slices.Backward(s.waitlists.lists[at].entries) {
+	for _, entry := range slices.Backward(list.entries) {
 		if canceled < maxEntriesClearedPerCommand && s.sendWaitlistOffer(bucketNo, entry.ticket, 0) {
 			canceled++
 		} else {
@@ -34,7 +34,7 @@ func (s *State) clearWaitlist(cmd *allocator.ClearWaitlist) (final bool) {
 		}
 	}
 	slices.Reverse(kept)
-	s.stock.edit(bucketNo).hasWaitlist = s.waitlists.replaceEntries(at, nil, kept)
+	s.stock.edit(bucketNo).hasWaitlist = s.waitlists.replaceEntries(bucketNo, nil, kept)
 	s.result.UnitCount += allocator.Quantity(canceled)
 	s.result.Scalar = uint64(len(kept))
 	return len(kept) == 0

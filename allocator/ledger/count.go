@@ -165,6 +165,8 @@ func (s *State) changeOnHandAllowingShortfall(bucketNo uint32, change allocator.
 // settleAvailableUnits decides where the available units of a bucket go after a change. At the anchor, it covers the
 // shortfall, applies the backorder limit, serves the waitlist and the backorder tickets, and updates
 // allocator.Policy.AnchorNeedsStock. Any other shard sends its surplus to the anchor if the SKU keeps its stock there.
+//
+// A change of these steps may need a change of isSettled too.
 func (s *State) settleAvailableUnits(bucketNo uint32) {
 	s.releaseSetAsideUnits(bucketNo)
 	b := s.stock.at(bucketNo)

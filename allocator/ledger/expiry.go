@@ -36,7 +36,7 @@ func (s *State) expire(h records.Handle, at allocator.Millis) error {
 	s.emitReservationEvent(kind, h)
 	s.settleTouchedBuckets()
 	s.emitPreorderAndWaitlistEvents()
-	return s.stock.checkAndClearTouched()
+	return s.checkAndClearTouched()
 }
 
 // purgeExpiredPages purges the pages of records whose retention period has ended, and the pages of receipts whose
@@ -85,7 +85,7 @@ func (s *persistentState) NextDueTime() (allocator.Millis, bool) {
 	if s.waitlists.nextDueAt != 0 {
 		due = min(due, s.waitlists.nextDueAt)
 	}
-	backfillPending := len(s.limitBackfill.activeBuckets)+len(s.limitBackfill.pendingBuckets) > 0
+	backfillPending := len(s.limitBackfill.activeBuckets)+s.limitBackfill.pendingBuckets.size > 0
 	ticketsPending := s.hasDeferredTickets && s.clock.numTicketsServedAtTimestamp == maxTicketsServedPerTimestamp
 	if backfillPending || ticketsPending || s.buyerCounters.resets.numToSweep > 0 {
 		due = s.clock.now

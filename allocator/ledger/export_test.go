@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"fmt"
 	"io"
 	"sync"
 
@@ -36,4 +37,23 @@ func ValidateCommand(b []byte) error {
 	defer decoders.Put(decoder)
 	_, err := decoder.Decode(b)
 	return err
+}
+
+// CheckSettledBuckets settles every bucket that listUnsettledBuckets would skip, and returns an error if that has any
+// effect.
+func (s *State) CheckSettledBuckets() error {
+	describe := func(bucketNo uint32) string {
+		return fmt.Sprint(len(s.stock.touchedBuckets), s.hasDeferredTickets, s.waitlists.nextDueAt, s.waitlists.find(bucketNo))
+	}
+	for bucketNo := range uint32(s.stock.buckets.Len()) {
+		if b := s.stock.at(bucketNo); !b.hasWaitlist && !s.stock.hasBackorderTickets(b) || !s.isSettled(bucketNo) {
+			continue
+		}
+		before := describe(bucketNo)
+		s.settleAvailableUnits(bucketNo)
+		if after := describe(bucketNo); after != before {
+			return fmt.Errorf("settling the settled bucket %d changed %s to %s, want no change", bucketNo, before, after)
+		}
+	}
+	return nil
 }

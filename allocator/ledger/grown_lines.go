@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"cmp"
-	"slices"
 
 	"stockade/allocator"
 )
@@ -22,22 +21,15 @@ type grownLine struct {
 	addedUnits allocator.Quantity // Always positive.
 }
 
-func compareGrownLines(a, b grownLine) int {
-	return cmp.Or(cmp.Compare(a.seq, b.seq), cmp.Compare(a.bucket, b.bucket))
-}
-
-// searchGrownLine returns the index of a line in grownLines. If it has no entry, it returns the insertion point and false.
-func (c *buyerCounters) searchGrownLine(seq uint64, bucket uint32) (at int, ok bool) {
-	if len(c.grownLines) == 0 {
-		return 0, false
-	}
-	return slices.BinarySearchFunc(c.grownLines, grownLine{seq: seq, bucket: bucket}, compareGrownLines)
+// Compare orders lines by sequence number and bucket.
+func (l grownLine) Compare(other grownLine) int {
+	return cmp.Or(cmp.Compare(l.seq, other.seq), cmp.Compare(l.bucket, other.bucket))
 }
 
 // addedUnits returns the units that a line has gained since the latest reset of its buyer's count.
 func (c *buyerCounters) addedUnits(buyer *allocator.BuyerHash, bucket uint32, seq uint64) allocator.Quantity {
-	if at, ok := c.searchGrownLine(seq, bucket); ok && c.grownLines[at].counterRef == c.find(buyer, bucket) {
-		return c.grownLines[at].addedUnits
+	if l := c.grownLines.Find(grownLine{seq: seq, bucket: bucket}); l != nil && l.counterRef == c.find(buyer, bucket) {
+		return l.addedUnits
 	}
 	return 0
 }
@@ -74,38 +66,34 @@ func (s *State) countAddedUnits(buyer *allocator.BuyerHash, bucket uint32, seq u
 	}
 	c := &s.buyerCounters
 	ref := s.addToBuyerCounter(buyer, bucket, units)
-	at, ok := c.searchGrownLine(seq, bucket)
-	if ok && c.grownLines[at].counterRef == ref {
-		c.grownLines[at].addedUnits += units
-		return
+	key := grownLine{seq: seq, bucket: bucket, counterRef: ref}
+	if l := c.grownLines.Find(key); l != nil && l.counterRef != ref {
+		c.capAddedUnits(bucket, seq, 0) // The line has grown before the latest reset too.
 	}
-	c.capAddedUnits(bucket, seq, 0) // The line may have grown before the latest reset too.
-	c.grownLines = slices.Insert(c.grownLines, at, grownLine{seq: seq, bucket: bucket, counterRef: ref, addedUnits: units})
+	c.grownLines.Edit(key, c.copyOnWriteEpoch).addedUnits += units
 }
 
 // capAddedUnits lowers the added units of a line to the units that the line still has.
 func (c *buyerCounters) capAddedUnits(bucket uint32, seq uint64, remaining allocator.Quantity) {
-	at, ok := c.searchGrownLine(seq, bucket)
-	if !ok || c.grownLines[at].addedUnits <= remaining {
+	key := grownLine{seq: seq, bucket: bucket}
+	if l := c.grownLines.Find(key); l == nil || l.addedUnits <= remaining {
 		return
 	}
-	l := &c.grownLines[at]
+	l := c.grownLines.Edit(key, c.copyOnWriteEpoch)
 	c.subtract(l.counterRef, l.addedUnits-remaining)
 	l.addedUnits = remaining
 	if remaining == 0 {
-		c.grownLines = slices.Delete(c.grownLines, at, at+1)
+		c.grownLines.Delete(key, c.copyOnWriteEpoch)
 	}
 }
 
 // dropGrownLinesOfResetCounters removes the added units that no longer count, so that their counters can be freed.
 func (c *buyerCounters) dropGrownLinesOfResetCounters() {
-	kept := c.grownLines[:0]
-	for _, l := range c.grownLines {
+	c.grownLines.DeleteFunc(func(l grownLine) bool {
 		if c.existsAndNotReset(l.counterRef) {
-			kept = append(kept, l)
-		} else {
-			c.subtract(l.counterRef, l.addedUnits)
+			return false
 		}
-	}
-	c.grownLines = kept
+		c.subtract(l.counterRef, l.addedUnits)
+		return true
+	}, c.copyOnWriteEpoch)
 }

@@ -26,6 +26,7 @@ func (s *persistentState) checkInvariants(sums *recordSums) error {
 		s.stock.checkLimitGroups,
 		func() error { return s.checkBackorderQueues(sums) },
 		s.checkWaitlists,
+		s.checkUnsettledBuckets,
 		s.checkAllocations,
 	} {
 		if err := check(); err != nil {
@@ -66,7 +67,7 @@ func (s *persistentState) sumRecords() *recordSums {
 		}
 	}
 	sums.addReceipts(&s.records.Receipts)
-	for _, l := range s.buyerCounters.grownLines {
+	for l := range s.buyerCounters.grownLines.All() {
 		sums.buyerUnits[l.counterRef-1] += l.addedUnits
 	}
 	return sums
@@ -286,7 +287,7 @@ func (s *persistentState) checkBuyerCounters(sums *recordSums) error {
 // checkBackorderQueues verifies that the backorder totals match the records. If an anchor has never transferred a
 // SKU, its own reservations must account for all issued backorders.
 func (s *persistentState) checkBackorderQueues(sums *recordSums) error {
-	numQueues := 0
+	numQueues, numTickets := 0, 0
 	for bucketNo := range uint32(s.stock.buckets.Len()) {
 		b := s.stock.at(bucketNo)
 		sellsAlone := s.format5Since != 0 && b.isAnchor && b.firstFlowRef == 0 && !b.policy.Deleted
@@ -302,10 +303,14 @@ func (s *persistentState) checkBackorderQueues(sums *recordSums) error {
 			return invariantErrorf("bucket for SKU %s: backlog %d does not exist", b.sku(), b.backorderQueuesRef)
 		}
 		l := s.stock.backorderQueues.At(b.backorderQueuesRef - 1)
+		numTickets += l.numTickets()
 		if l.bucket != bucketNo || l.unshippedInUnfilledPreorders != sums.unshippedInUnfilledPreorders[bucketNo] {
 			return invariantErrorf("bucket for SKU %s: its backlog names bucket %d and %d units, but the records total %d",
 				b.sku(), l.bucket, l.unshippedInUnfilledPreorders, sums.unshippedInUnfilledPreorders[bucketNo])
 		}
+	}
+	if numTickets != s.stock.numBackorderTickets {
+		return invariantErrorf("counted %d backorder tickets, expected %d", numTickets, s.stock.numBackorderTickets)
 	}
 	if numQueues != s.stock.backorderQueues.Len() {
 		return invariantErrorf("counted %d backlogs, expected %d", numQueues, s.stock.backorderQueues.Len())
@@ -318,10 +323,9 @@ func (s *persistentState) checkBackorderQueues(sums *recordSums) error {
 func (s *persistentState) checkWaitlists() error {
 	waiting, total := make([]uint32, s.stock.buckets.Len()), 0
 	listed := make(map[ticket]bool)
-	for at, l := range s.waitlists.lists {
-		if len(l.entries) == 0 || at > 0 && s.waitlists.lists[at-1].bucket >= l.bucket ||
-			!s.stock.at(l.bucket).hasWaitlist {
-			return invariantErrorf("invalid waitlist %d in bucket %d", at, l.bucket)
+	for l := range s.waitlists.lists.All() {
+		if len(l.entries) == 0 || !s.stock.at(l.bucket).hasWaitlist {
+			return invariantErrorf("invalid waitlist in bucket %d", l.bucket)
 		}
 		for _, t := range l.entries {
 			if t.units < l.minEntryUnits || t.blockedUntil > l.maxBlockedUntil || t.homeShard == s.cfg.Shard && listed[t.ticket] {

@@ -22,8 +22,8 @@ const maxBackfillPagesPerTimestamp = 256
 // limitBackfill is the progress of the scan that builds the per-buyer counters. One scan covers all SKUs that were
 // pending when it started.
 type limitBackfill struct {
-	activeBuckets  []uint32 // The buckets that the current scan covers, sorted.
-	pendingBuckets []uint32 // The buckets for the next scan, sorted.
+	activeBuckets  []uint32  // The buckets that the current scan covers, sorted.
+	pendingBuckets bucketSet // The buckets for the next scan.
 	phase          uint64
 	nextPage       uint64 // The next page to scan in the current phase.
 	endRecordPage  uint64 // The first page of records that did not exist when the scan started.
@@ -49,17 +49,13 @@ func (s *State) scheduleLimitBackfill(bucketNo uint32, oldLimit allocator.Quanti
 	if oldLimit != 0 && !p.Deleted || p.MaxPerBuyer == 0 || s.records.Receipts.ReturnWindow == 0 {
 		return
 	}
-	if at, found := slices.BinarySearch(s.limitBackfill.pendingBuckets, bucketNo); !found {
-		s.limitBackfill.pendingBuckets = slices.Insert(s.limitBackfill.pendingBuckets, at, bucketNo)
-	}
+	s.limitBackfill.pendingBuckets.add(bucketNo)
 	s.clock.numPagesBackfilledAtTimestamp = maxBackfillPagesPerTimestamp
 }
 
 // limitBackfillPending reports whether the per-buyer counters of a SKU are still incomplete.
 func (s *persistentState) limitBackfillPending(bucketNo uint32) bool {
-	_, now := slices.BinarySearch(s.limitBackfill.activeBuckets, bucketNo)
-	_, later := slices.BinarySearch(s.limitBackfill.pendingBuckets, bucketNo)
-	return now || later
+	return s.limitBackfill.includesBucket(bucketNo) || s.limitBackfill.pendingBuckets.contains(bucketNo)
 }
 
 // advanceLimitBackfill continues the backfill up to the work limit of the timestamp. It reports whether no backfill
@@ -68,11 +64,11 @@ func (s *State) advanceLimitBackfill() bool {
 	backfill := &s.limitBackfill
 	for s.clock.numPagesBackfilledAtTimestamp < maxBackfillPagesPerTimestamp {
 		if len(backfill.activeBuckets) == 0 {
-			if len(backfill.pendingBuckets) == 0 {
+			if backfill.pendingBuckets.size == 0 {
 				return true
 			}
 			endPage := (s.records.LastSeq() + records.RecordsPerPage - 1) / records.RecordsPerPage
-			*backfill = limitBackfill{activeBuckets: backfill.pendingBuckets, endRecordPage: endPage}
+			*backfill = limitBackfill{activeBuckets: slices.Collect(backfill.pendingBuckets.all()), endRecordPage: endPage}
 		}
 		weight := 0
 		switch backfill.phase {
@@ -98,7 +94,7 @@ func (s *State) advanceLimitBackfill() bool {
 			*backfill = limitBackfill{pendingBuckets: backfill.pendingBuckets}
 		}
 	}
-	return len(backfill.activeBuckets)+len(backfill.pendingBuckets) == 0
+	return len(backfill.activeBuckets)+backfill.pendingBuckets.size == 0
 }
 
 func (lb *limitBackfill) includesBucket(bucket uint32) bool {
@@ -213,14 +209,14 @@ func (s *State) addPurgedUnitsToBuyerCounter(buyer *allocator.BuyerHash, bucket 
 func (lb *limitBackfill) freeze() limitBackfill {
 	frozen := *lb
 	frozen.activeBuckets = slices.Clone(lb.activeBuckets)
-	frozen.pendingBuckets = slices.Clone(lb.pendingBuckets)
+	frozen.pendingBuckets.words = slices.Clone(lb.pendingBuckets.words)
 	frozen.remainingRecordPages = nil
 	return frozen
 }
 
 func (lb *limitBackfill) writeTo(w *container.SnapshotWriter, pagesThisTimestamp int) {
 	w.Uint64s(uint64(pagesThisTimestamp), lb.phase, lb.nextPage, lb.endRecordPage)
-	for _, list := range [...][]uint32{lb.activeBuckets, lb.pendingBuckets} {
+	for _, list := range [...][]uint32{lb.activeBuckets, slices.Collect(lb.pendingBuckets.all())} {
 		w.Uint64s(uint64(len(list)))
 		for _, bucketNo := range list {
 			w.Uint64s(uint64(bucketNo))
@@ -234,11 +230,17 @@ func (r snapshotReader) readLimitBackfill(s *State) {
 	backfill.phase = r.U64AtMost(numBackfillPhases-1, "recount phase")
 	backfill.nextPage = r.U64AtMost(allocator.MaxSeq, "page number")
 	backfill.endRecordPage = r.U64AtMost(allocator.MaxSeq, "page number")
-	for _, list := range [...]*[]uint32{&backfill.activeBuckets, &backfill.pendingBuckets} {
-		for n := r.U64AtMost(uint64(s.stock.buckets.Len()), "recount SKU count"); n > 0 && r.Err == nil; n-- {
-			bucketNo := uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket"))
-			r.Check(len(*list) == 0 || bucketNo > (*list)[len(*list)-1], "recount out of order")
-			*list = append(*list, bucketNo)
-		}
+	backfill.activeBuckets = r.readBackfillBuckets(s)
+	for _, bucketNo := range r.readBackfillBuckets(s) {
+		backfill.pendingBuckets.add(bucketNo)
 	}
+}
+
+func (r snapshotReader) readBackfillBuckets(s *State) (list []uint32) {
+	for n := r.U64AtMost(uint64(s.stock.buckets.Len()), "recount SKU count"); n > 0 && r.Err == nil; n-- {
+		bucketNo := uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket"))
+		r.Check(len(list) == 0 || bucketNo > list[len(list)-1], "recount out of order")
+		list = append(list, bucketNo)
+	}
+	return list
 }

@@ -264,6 +264,9 @@ func (w *modelCluster) check(shard int) {
 	if err := m.real.CheckInvariants(); err != nil {
 		w.Fatalf("shard %d: invariants: %v", shard, err)
 	}
+	if err := m.real.CheckSettledBuckets(); err != nil {
+		w.Fatalf("shard %d: %v", shard, err)
+	}
 	if err := readBack(m.real); err != nil {
 		w.Fatalf("shard %d: snapshot: %v", shard, err)
 	}

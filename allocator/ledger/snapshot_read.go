@@ -46,6 +46,7 @@ func Restore(r io.Reader) (*State, error) {
 	if in.Err != nil {
 		return nil, in.Err
 	}
+	s.rebuildUnsettledBuckets()
 	sums := s.sumRecords()
 	s.recomputePurgedUnits(sums)
 	if err := s.checkInvariants(sums); err != nil {
@@ -290,9 +291,8 @@ func (r snapshotReader) readBuyerResets(s *State) {
 	resets.numToSweep = uint32(r.U64AtMost(uint64(s.buyerCounters.entries.Len()), "counters to sweep"))
 	for n := r.U64AtMost(uint64(s.stock.buckets.Len()), "reset SKU count"); n > 0 && r.Err == nil; n-- {
 		e := bucketReset{bucket: r.readBucketNo(s), generation: uint32(r.U64AtMost(1<<32-1, "generation")), lastSeq: r.readSeq(s)}
-		at, found := resets.searchBucket(e.bucket)
-		r.Check(!found && at == len(resets.ofBuckets), "resets out of order")
-		resets.ofBuckets = append(resets.ofBuckets, e)
+		r.Check(resets.ofBuckets.IsAfterLast(e), "resets out of order")
+		*resets.ofBuckets.Edit(e, epoch) = e
 	}
 	for n := r.U64AtMost(container.MaxIndexValue, "reset buyer count"); n > 0 && r.Err == nil; n-- {
 		e := buyerReset{buyer: r.Bytes16(), bucket: r.readBucketNo(s), lastSeq: r.readSeq(s)}
@@ -313,9 +313,8 @@ func (r snapshotReader) readGrownLines(s *State) {
 		l := grownLine{seq: r.readSeq(s), bucket: r.readBucketNo(s)}
 		l.counterRef = uint32(r.U64AtMost(uint64(counters.entries.Len()), "counter"))
 		l.addedUnits = allocator.Quantity(r.U64AtMost(allocator.MaxQuantity, "added units"))
-		at, found := counters.searchGrownLine(l.seq, l.bucket)
-		r.Check(!found && at == len(counters.grownLines) && l.counterRef != 0 && l.addedUnits != 0, "bad grown line")
-		counters.grownLines = append(counters.grownLines, l)
+		r.Check(counters.grownLines.IsAfterLast(l) && l.counterRef != 0 && l.addedUnits != 0, "bad grown line")
+		*counters.grownLines.Edit(l, counters.copyOnWriteEpoch) = l
 	}
 }
 
@@ -420,8 +419,7 @@ func (r snapshotReader) readAllocations(s *State) {
 
 func (r snapshotReader) readWaitlist(s *State) {
 	l := waitlist{bucket: uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")), minEntryUnits: 1<<32 - 1}
-	sorted := len(s.waitlists.lists) == 0 || s.waitlists.lists[len(s.waitlists.lists)-1].bucket < l.bucket
-	r.Check(sorted, "waitlists out of order")
+	r.Check(s.waitlists.lists.IsAfterLast(l), "waitlists out of order")
 	// MaxWaitlistEntries is no bound here, because an entry stays on the list if a full outbox dropped its removal.
 	for n := r.U64AtMost(container.MaxIndexValue, "waitlist length"); n > 0 && r.Err == nil; n-- {
 		t := waitlistEntry{ticket: r.readTicket(s)}
@@ -438,7 +436,7 @@ func (r snapshotReader) readWaitlist(s *State) {
 	r.Check(len(l.entries) > 0, "empty waitlist")
 	if r.Err == nil {
 		s.stock.buckets.Edit(l.bucket, s.stock.copyOnWriteEpoch).hasWaitlist = true
-		s.waitlists.lists = append(s.waitlists.lists, l)
+		*s.waitlists.edit(l.bucket) = l
 	}
 }
 
@@ -462,6 +460,7 @@ func (r snapshotReader) readBackorderQueues(s *State) {
 		l := s.stock.backorderQueues.Edit(s.stock.backorderQueues.AppendZero(s.stock.copyOnWriteEpoch), s.stock.copyOnWriteEpoch)
 		l.bucket, l.unshippedInUnfilledPreorders = uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")), r.readQuantity()
 		l.confirmed, l.reserved = r.readTicketQueue(s), r.readTicketQueue(s)
+		s.stock.numBackorderTickets += l.numTickets()
 	}
 }
 

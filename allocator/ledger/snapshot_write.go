@@ -178,8 +178,8 @@ func (v *View) writeBuyerCounters(w *container.SnapshotWriter) {
 
 func (v *View) writeBuyerResets(w *container.SnapshotWriter) {
 	resets := &v.buyerCounters.resets
-	w.Uint64s(uint64(resets.numToSweep), uint64(len(resets.ofBuckets)))
-	for _, e := range resets.ofBuckets {
+	w.Uint64s(uint64(resets.numToSweep), uint64(resets.ofBuckets.Len()))
+	for e := range resets.ofBuckets.All() {
 		w.Uint64s(uint64(e.bucket), uint64(e.generation), e.lastSeq)
 	}
 	w.Uint64s(uint64(resets.ofBuyers.Len()))
@@ -188,8 +188,8 @@ func (v *View) writeBuyerResets(w *container.SnapshotWriter) {
 		w.Bytes(e.buyer[:])
 		w.Uint64s(uint64(e.bucket), e.lastSeq)
 	}
-	w.Uint64s(uint64(len(v.buyerCounters.grownLines)))
-	for _, l := range v.buyerCounters.grownLines {
+	w.Uint64s(uint64(v.buyerCounters.grownLines.Len()))
+	for l := range v.buyerCounters.grownLines.All() {
 		w.Uint64s(l.seq, uint64(l.bucket), uint64(l.counterRef), uint64(l.addedUnits))
 	}
 }
@@ -216,8 +216,8 @@ func (v *View) writeOutboxes(w *container.SnapshotWriter) {
 }
 
 func (w *waitlists) writeTo(out *container.SnapshotWriter) {
-	out.Uint64s(uint64(w.nextDueAt), uint64(len(w.lists)))
-	for _, l := range w.lists {
+	out.Uint64s(uint64(w.nextDueAt), uint64(w.lists.Len()))
+	for l := range w.lists.All() {
 		out.Uint64s(uint64(l.bucket), uint64(len(l.entries)))
 		for _, t := range l.entries {
 			t.writeTo(out)

@@ -14,7 +14,10 @@ import "stockade/allocator"
 // configuration in the log. The number is not part of a snapshot. Only shard 0 gets the call, because only its log
 // contains the configuration. See activateShard for the other shards.
 func (s *State) SetActiveShardCount(shards int) {
-	s.numActiveShards = max(shards, s.cfg.InUse)
+	if shards = max(shards, s.cfg.InUse); shards != s.numActiveShards {
+		s.numActiveShards = shards
+		s.rebuildUnsettledBuckets()
+	}
 	if s.SpareShardsActivated() {
 		s.buyerCounters.keepsBuyersAfterSplit = true
 	}

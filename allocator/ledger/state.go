@@ -202,6 +202,7 @@ func New(c Config) (*State, error) {
 // copied before it is modified.
 func (s *State) setCopyOnWriteEpoch(epoch uint64) {
 	s.stock.copyOnWriteEpoch, s.buyerCounters.copyOnWriteEpoch = epoch, epoch
+	s.waitlists.copyOnWriteEpoch = epoch
 	s.records.SetEpoch(epoch)
 }
 
@@ -261,7 +262,7 @@ func (s *State) Apply(cmd []byte, out []byte) ([]byte, error) {
 		return out, s.fail(err)
 	}
 	s.settleTouchedBuckets()
-	if err := s.stock.checkAndClearTouched(); err != nil {
+	if err := s.checkAndClearTouched(); err != nil {
 		return out, s.fail(err)
 	}
 	start := len(out)

@@ -1,10 +1,6 @@
 package ledger
 
-import (
-	"slices"
-
-	"stockade/allocator"
-)
+import "stockade/allocator"
 
 // SalesGeneration returns the highest generation of the cluster-wide stop of sales that the shard has applied. Each
 // stop and each resume starts a new generation.
@@ -22,7 +18,7 @@ func (s *State) setSalesGeneration(generation allocator.SalesGeneration) {
 		return
 	}
 	s.salesStopGeneration = generation
-	for _, l := range slices.Clone(s.waitlists.lists) { // Serving a waitlist can remove it.
-		s.settleAvailableUnits(l.bucket)
+	for _, bucketNo := range s.unsettledBucketsWithWaitlist() {
+		s.settleAvailableUnits(bucketNo)
 	}
 }

@@ -21,7 +21,7 @@ func (s *State) Freeze() *View {
 		buyerCounters:       s.buyerCounters.freeze(),
 		limitBackfill:       s.limitBackfill.freeze(),
 		allocations:         slices.Clone(s.allocations),
-		waitlists:           waitlists{slices.Clone(s.waitlists.lists), s.waitlists.nextDueAt},
+		waitlists:           waitlists{lists: s.waitlists.lists.Freeze(), nextDueAt: s.waitlists.nextDueAt},
 		bulkJobs:            s.bulkJobs.freeze(),
 		outboxes:            slices.Clone(s.outboxes),
 		lastReceivedSeq:     slices.Clone(s.lastReceivedSeq),

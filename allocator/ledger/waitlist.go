@@ -36,8 +36,9 @@ const (
 
 // waitlists contains the waitlists of the SKUs that this shard anchors.
 type waitlists struct {
-	lists     []waitlist       // Sorted by bucket.
-	nextDueAt allocator.Millis // When the lists must be served again, or zero if nothing is scheduled.
+	lists            container.SortedList[waitlist]
+	copyOnWriteEpoch uint64
+	nextDueAt        allocator.Millis // When the lists must be served again, or zero if nothing is scheduled.
 }
 
 // waitlist is the waitlist of one SKU.
@@ -66,28 +67,28 @@ type ticket struct {
 	homeShard allocator.ShardID
 }
 
-// find returns the index of a bucket's waitlist. If there is none, it returns the insertion point and false.
-func (w *waitlists) find(bucketNo uint32) (at int, ok bool) {
-	return slices.BinarySearchFunc(w.lists, bucketNo, func(l waitlist, bucketNo uint32) int {
-		return cmp.Compare(l.bucket, bucketNo)
-	})
+// Compare orders waitlists by bucket.
+func (l waitlist) Compare(other waitlist) int { return cmp.Compare(l.bucket, other.bucket) }
+
+// find returns a bucket's waitlist for reading, or nil if there is none.
+func (w *waitlists) find(bucketNo uint32) *waitlist { return w.lists.Find(waitlist{bucket: bucketNo}) }
+
+// edit returns a bucket's waitlist for writing, and creates it if needed. A view may share the existing entries.
+func (w *waitlists) edit(bucketNo uint32) *waitlist {
+	return w.lists.Edit(waitlist{bucket: bucketNo, minEntryUnits: 1<<32 - 1}, w.copyOnWriteEpoch)
 }
 
 // addOrRemove appends an entry to a bucket's waitlist. An entry with zero units removes its reservation from the
 // waitlist instead. It reports whether the bucket has a waitlist afterwards.
 func (w *waitlists) addOrRemove(bucketNo uint32, entry waitlistEntry) bool {
-	at, ok := w.find(bucketNo)
 	if entry.units == 0 {
+		l := w.find(bucketNo)
 		if i := w.position(bucketNo, entry.seq, entry.homeShard); i >= 0 {
-			all := w.lists[at].entries
-			return w.replaceEntries(at, all[:i], all[i+1:])
+			return w.replaceEntries(bucketNo, l.entries[:i], l.entries[i+1:])
 		}
-		return ok
+		return l != nil
 	}
-	if !ok {
-		w.lists = slices.Insert(w.lists, at, waitlist{bucket: bucketNo, minEntryUnits: entry.units})
-	}
-	l := &w.lists[at]
+	l := w.edit(bucketNo)
 	l.entries = append(l.entries, entry)
 	l.minEntryUnits = min(l.minEntryUnits, entry.units)
 	l.maxBlockedUntil = max(l.maxBlockedUntil, entry.blockedUntil)
@@ -96,19 +97,19 @@ func (w *waitlists) addOrRemove(bucketNo uint32, entry waitlistEntry) bool {
 
 // position returns the zero-based position of a reservation on a bucket's waitlist, or -1 if it is not on the list.
 func (w *waitlists) position(bucketNo uint32, seq uint64, home allocator.ShardID) int {
-	at, ok := w.find(bucketNo)
-	if !ok {
+	l := w.find(bucketNo)
+	if l == nil {
 		return -1
 	}
-	return slices.IndexFunc(w.lists[at].entries, func(t waitlistEntry) bool {
+	return slices.IndexFunc(l.entries, func(t waitlistEntry) bool {
 		return t.seq == seq && t.homeShard == home
 	})
 }
 
-// replaceEntries replaces the entries of the waitlist at an index with first followed by rest, and deletes the
+// replaceEntries replaces the entries of a bucket's waitlist with first followed by rest, and deletes the
 // waitlist if it is empty. It reports whether any entries remain.
-func (w *waitlists) replaceEntries(at int, first, rest []waitlistEntry) bool {
-	l := &w.lists[at]
+func (w *waitlists) replaceEntries(bucketNo uint32, first, rest []waitlistEntry) bool {
+	l := w.edit(bucketNo)
 	l.entries = rest
 	if len(first) > 0 {
 		l.entries = slices.Concat(first, rest)
@@ -116,7 +117,7 @@ func (w *waitlists) replaceEntries(at int, first, rest []waitlistEntry) bool {
 	if len(l.entries) > 0 {
 		return true
 	}
-	w.lists = slices.Delete(w.lists, at, at+1)
+	w.lists.Delete(*l, w.copyOnWriteEpoch)
 	return false
 }
 
@@ -332,8 +333,7 @@ func (s *State) serveWaitlist(bucketNo uint32) {
 	if !b.hasWaitlist || !s.waitlists.isSaleOpenOrSchedule(&b.policy, s.clock.now) || s.isPaused(b) {
 		return
 	}
-	at, _ := s.waitlists.find(bucketNo)
-	list := &s.waitlists.lists[at]
+	list := s.waitlists.edit(bucketNo)
 	var skipped []waitlistEntry
 	next := 0
 	minUnits := uint32(1<<32 - 1)
@@ -367,7 +367,7 @@ func (s *State) serveWaitlist(bucketNo uint32) {
 		list.setAsideDeadline = 0
 	}
 	if len(skipped) < next {
-		s.stock.edit(bucketNo).hasWaitlist = s.waitlists.replaceEntries(at, skipped, list.entries[next:])
+		s.stock.edit(bucketNo).hasWaitlist = s.waitlists.replaceEntries(bucketNo, skipped, list.entries[next:])
 	}
 }
 
@@ -406,8 +406,7 @@ func (s *State) unblockWaitlistEntry(id allocator.ReservationID) {
 	}
 	bucketNo := r.FirstLine.Bucket
 	if i := s.waitlists.position(bucketNo, id.Seq, id.Shard); i >= 0 {
-		listIndex, _ := s.waitlists.find(bucketNo)
-		l := &s.waitlists.lists[listIndex]
+		l := s.waitlists.edit(bucketNo)
 		l.entries = slices.Clone(l.entries)
 		l.entries[i].blockedUntil = 0
 		s.stock.edit(bucketNo) // Touch the bucket, so that settleAvailableUnits runs for it.
@@ -445,8 +444,9 @@ func (s *State) serveDueWaitlists() error {
 		return nil
 	}
 	s.waitlists.nextDueAt = 0
-	for _, l := range slices.Clone(s.waitlists.lists) { // Serving a waitlist can remove it.
-		s.settleAvailableUnits(l.bucket)
+	for _, bucketNo := range s.unsettledBucketsWithWaitlist() {
+		l := *s.waitlists.find(bucketNo) // Serving a waitlist can remove it.
+		s.settleAvailableUnits(bucketNo)
 		if l.maxBlockedUntil <= s.clock.now {
 			continue
 		}
@@ -455,17 +455,17 @@ func (s *State) serveDueWaitlists() error {
 		}
 	}
 	s.emitPreorderAndWaitlistEvents()
-	return s.stock.checkAndClearTouched()
+	return s.checkAndClearTouched()
 }
 
 // cancelAllWaitlistEntries cancels all entries on the waitlist of a SKU that is being deleted.
 func (s *State) cancelAllWaitlistEntries(bucketNo uint32) {
-	at, ok := s.waitlists.find(bucketNo)
-	if !ok {
+	l := s.waitlists.find(bucketNo)
+	if l == nil {
 		return
 	}
-	all := s.waitlists.lists[at].entries
-	s.stock.edit(bucketNo).hasWaitlist = s.waitlists.replaceEntries(at, nil, nil)
+	all := l.entries
+	s.stock.edit(bucketNo).hasWaitlist = s.waitlists.replaceEntries(bucketNo, nil, nil)
 	for _, t := range all {
 		s.sendWaitlistOffer(bucketNo, t.ticket, 0)
 	}
