@@ -28,7 +28,8 @@ func TestPreviewOfDeliveryListsSideEffects(t *testing.T) {
 	}{
 		"plain":     {`"on_hand":0`, nil},
 		"sold-out":  {`"on_hand":0,` + pastDraw, &api.SideEffects{SoldOutDraws: []string{"sold-out"}}},
-		"in-stock":  {`"on_hand":1,` + pastDraw, nil},
+		"in-stock":  {`"on_hand":4,` + pastDraw, nil},
+		"leftover":  {`"on_hand":1,` + pastDraw, &api.SideEffects{SoldOutDraws: []string{"leftover"}}},
 		"ended":     {`"on_hand":0,"sale_ends_at":"1999-01-02T00:00:00Z",` + pastDraw, nil},
 		"scheduled": {`"on_hand":0,"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60`, nil},
 		"partial":   {`"on_hand":0,"backorder_limit":10`, reopened("partial", 10, 4)},

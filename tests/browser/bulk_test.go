@@ -112,6 +112,8 @@ func (b *browser) checkChangesBeforeSale() {
 	b.waitForMessage("300 SKUs scheduled to start Sun, 5 Jan 2031, 20:00")
 	b.selectAllSKUs("300")
 	b.clickButton("Resume 300 SKUs")
+	b.waitForText("This also resumes any SKU that was paused separately")
+	b.clickButton("Resume")
 	b.waitForMessage("300 SKUs resumed")
 	b.waitFor(`/Sneaker size 36.*Scheduled5 Jan.*20:00–2 per buyer/.test(document.querySelector('.names tbody tr').textContent)`)
 	b.checkAccessibility("the plan")

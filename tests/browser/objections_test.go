@@ -26,6 +26,7 @@ func TestObjections(t *testing.T) {
 		step{"pause without a match", b.checkPauseWithoutMatch},
 		step{"shipment of a bundle", b.checkShipmentOfBundle},
 		step{"resume after a defect", b.checkResumeAfterDefect},
+		step{"resume of all results", b.checkResumeOfAllResults},
 		step{"start of a paused SKU", b.checkStartOfPausedSKU},
 		step{"shared group", b.checkSharedGroup},
 		step{"restock after a draw", b.checkRestockAfterDraw},

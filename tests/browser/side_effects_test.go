@@ -40,6 +40,16 @@ func (b *browser) checkResumeAfterDefect() {
 	resume("Resume 3 SKUs")
 }
 
+// checkResumeOfAllResults selects more SKUs than the page has loaded, of which one has a defect. It needs the pegs.
+func (b *browser) checkResumeOfAllResults() {
+	b.callAPI("POST", b.adminURL+"/v1/skus/peg-140/pause", "", nil)
+	b.callAPI("POST", b.adminURL+"/v1/bulk", `{"skus":["peg-140","peg-141","peg-142"],"paused":true}`, nil)
+	b.waitForSKUCount("prefix=peg-&filter=paused", 3)
+	b.selectAllPegs(149)
+	b.clickButton("Resume 148 SKUs")
+	b.waitForTexts("dialog[open] .sku-choice li:has(:checked)", "peg-141", "peg-142")
+}
+
 func (b *browser) checkStartOfPausedSKU() {
 	b.callAPI("PUT", b.adminURL+"/v1/skus/anorak", `{"on_hand":5}`, nil)
 	b.callAPI("POST", b.adminURL+"/v1/skus/anorak/pause", "", nil)
@@ -74,19 +84,23 @@ func (b *browser) checkSharedGroup() {
 	b.expectSKU("winter-xl", `sku.limit_group === 'winter'`)
 }
 
-// checkRestockAfterDraw restocks one size after its draw. The default answer schedules a drop for all sizes before the restock.
+// checkRestockAfterDraw restocks one size after its draw, with another product. The default answer first schedules a drop for
+// all sizes, and only for them.
 func (b *browser) checkRestockAfterDraw() {
 	now := b.shardTime("demo")
 	policy := fmt.Sprintf(`{"on_hand":0,"max_per_buyer":1,"limit_group":"cape","sale_starts_at":%q,"draw_seconds":60}`, now.Add(-time.Hour).Format(time.RFC3339))
 	for _, sku := range []string{"cape-s", "cape-m"} {
 		b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, policy, nil)
 	}
-	b.visitSKU("cape-s")
+	b.callAPI("PUT", b.adminURL+"/v1/skus/cape-rack", `{"on_hand":9}`, nil)
+	buyers := b.startCrowd("cape-s", "cape-m")
+	b.selectSearch("cape-", 3)
+	b.click(".names tbody input[aria-label*=cape-m]")
 	b.clickButton("Restock")
 	b.fill("dialog [name=quantity]", "4")
 	b.fill("dialog [name=reference]", "DN-7")
 	b.clickButton("Update stock")
-	b.waitForText("cape-s sold out in a draw.")
+	b.waitForText("cape-s was sold in a draw.")
 	b.checkViewModes("sell-now")
 	b.clickButton("Prepare next drop")
 	b.fill("dialog [name=start]", b.fieldTime(now.Add(-time.Minute).Truncate(time.Minute)))
@@ -95,7 +109,9 @@ func (b *browser) checkRestockAfterDraw() {
 	b.expectSKU("cape-s", `sku.on_hand === 0`)
 	b.fill("dialog [name=start]", "2099-01-05T20:00")
 	b.clickButton("Schedule drop")
-	b.waitForMessage("Added 4 units to cape-s.")
+	b.waitForMessage("Added 4 units to each of 2 SKUs.")
+	buyers.expectBought(0)
+	b.expectSKU("cape-rack", `sku.on_hand === 13 && !sku.sale_starts_at`)
 	for _, sku := range []string{"cape-s", "cape-m"} {
 		b.expectSKU(sku, `sku.sale_starts_at.startsWith('2099') && sku.draw_seconds === 60`)
 	}

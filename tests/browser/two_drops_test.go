@@ -210,6 +210,8 @@ func (b *browser) checkTwoDrawsWithCrowd() {
 	}
 	b.visit("/#/group/crest", `document.querySelector('.sizes tbody tr')`)
 	start = b.fillNextDrop(".hero", "3")
+	b.fill("dialog [data-sku=crest-10]", "1") // Each quantity is a request of its own.
+	b.fill("dialog [data-sku=crest-11]", "5")
 	b.checkViewModes("next-drop-dialog")
 	for _, failure := range []struct{ path, body, message string }{
 		{"v1/bulk?allow", "sale_starts_at", "Setting the start did not finish"},
@@ -222,15 +224,15 @@ func (b *browser) checkTwoDrawsWithCrowd() {
 		buyers.expectBought(10)
 		b.expectSKU("crest-7", `sku.on_hand === 2`)
 	}
-	b.failNextWrite("v1/bulk", "delta", true)
+	b.failNextWrite("v1/bulk", `"delta":1`, true)
 	b.clickButton("Schedule drop")
 	b.waitForText("Adding the units did not finish")
 	b.screenshotViewport("light-next-drop-failed")
 	buyers.expectBought(10)
 	b.clickButton("Schedule drop")
 	b.waitForMessage("with a draw of 60 seconds. Added 15 units.")
-	for _, sku := range crestSKUs {
-		b.expectSKU(sku, `sku.on_hand === 5 && sku.available + sku.in_transit === 3 && !sku.waiting`)
+	for i, onHand := range []int{5, 5, 5, 3, 7} {
+		b.expectSKU(crestSKUs[i], fmt.Sprintf(`sku.on_hand === %d && !sku.waiting`, onHand))
 	}
 	buyers.expectBought(10)
 	b.advanceClock(start.Add(time.Minute))
@@ -305,7 +307,7 @@ func (b *browser) checkPreorderWithCrowd() {
 	b.clickButton("Lower limit and restock")
 	b.waitForText("The change was interrupted")
 	b.clickButton("Update stock")
-	b.waitForMessage("Added 1 unit to atlas. The pre-order limit of atlas was lowered to 9.")
+	b.waitForMessage("Added 1 unit to atlas. The pre-order limit of atlas was lowered to 9. Undoing the delivery does not raise it again.")
 	buyers.expectBought(10)
 
 	restock("3", "DN-2")
@@ -318,7 +320,10 @@ func (b *browser) checkPreorderWithCrowd() {
 	b.waitForText("These SKUs already exist.")
 	b.setImportOption("numbers", "delivery")
 	b.setImportOption("delivery", "DN-3")
+	b.expectButtons([]string{"Import 1 SKU"}, nil)
+	b.callAPI("PATCH", b.adminURL+"/v1/skus/atlas", `{"backorder_limit":5}`, nil) // The preview is now outdated.
 	b.clickButton("Import 1 SKU")
+	b.waitForText("atlas: from 5 to 0")
 	b.clickButton("Lower limit and restock")
 	b.expectSKU("atlas", `sku.on_hand === 10 && !sku.backorder_limit && !sku.backordered`)
 	buyers.expectBought(10)

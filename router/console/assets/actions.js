@@ -175,7 +175,7 @@ function restock(whole) {
   const quantityField = field(target.one ? 'Units to add' : 'Units to add to each SKU', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true, oninput},
     'Enter a negative number to remove stock, for example -3 for three damaged units.');
   const limits = preorderLimits();
-  const confirmEffects = (effects) => confirmSideEffects(effects, limits, target.select.skus).finally(() => {
+  const confirmEffects = (effects) => confirmSideEffects(effects, limits).finally(() => {
     quantityField.control.readOnly = limits.isChanged();
   });
   let confirmedRestock; // The bulk change whose questions the user has answered, with the allowed objections.
@@ -391,14 +391,31 @@ function pauseGroup(whole) {
   });
 }
 
+// listPaused returns the names of a target's paused SKUs.
+async function listPaused(target) {
+  const known = knownSKUs(target);
+  if (known) return known.filter((sku) => sku.paused).map(({sku}) => sku);
+  const {skus, filter, expect: _expect, ...search} = target.select;
+  const conditions = new Set([...filter ? filter.split(',') : [], 'paused']);
+  if (conditions.has('not_paused')) return [];
+  const paused = await listSelection({...search, filter: [...conditions].join(',')});
+  const named = new Set(skus ?? paused);
+  return paused.filter((sku) => named.has(sku));
+}
+
+const confirmLargeResume = (target) => ask({
+  title: `Resume ${target.name}?`, send: 'Resume', done: () => setPaused(target, false),
+  fields: [openingNotice('This also resumes any SKU that was paused separately, for example for a defect.')],
+});
+
 // resumeSKUs reverts the last pause of a target. A selection gets the dialog of a limit group if its SKUs were paused separately.
 async function resumeSKUs(whole) {
-  const members = whole.members ?? whole.summaries ?? [];
-  const paused = members.filter((sku) => sku.paused).map(({sku}) => sku);
-  const chosen = paused.length > MAX_COMPARED_SKUS ? paused : await findLastPause(paused);
+  const paused = await listPaused(whole);
+  if (paused.length > MAX_COMPARED_SKUS) return confirmLargeResume(whole);
+  const chosen = await findLastPause(paused);
   const isOnePause = chosen.length === paused.length;
   if (isOnePause && !whole.members) return setPaused(whole, false);
-  const target = withSKUChoice({...whole, members}, 'SKUs to resume', {only: (sku) => sku.paused, isChecked: (sku) => chosen.includes(sku)});
+  const target = withSKUChoice({...whole, members: paused.map((sku) => ({sku}))}, 'SKUs to resume', {isChecked: (sku) => chosen.includes(sku)});
   ask({
     title: `Resume ${target.name}?`, send: 'Resume', fields: [target.choice], done: () => setPaused(target, false),
     text: isOnePause ? '' : 'The unselected SKUs may have been paused for another reason. They stay paused unless you select them.',

@@ -94,6 +94,17 @@ export async function askForNextDrop(names, {asksForStock = true} = {}) {
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const waiting = skus.reduce((sum, sku) => sum + (sku.waiting ?? 0), 0);
   const paused = describePaused(skus);
+  /** @type {HTMLDialogElement} */
+  let dialog;
+
+  // setRunning locks the quantities and “Cancel”, neither of which affects steps that are being sent.
+  function setRunning(/** @type {boolean} */ isRunning) {
+    stock.element.disabled = isRunning || steps.hasRestocked();
+    dialog.querySelector('.actions > :last-child')?.toggleAttribute('disabled', isRunning);
+    dialog.oncancel = (event) => {
+      if (isRunning) event.preventDefault();
+    };
+  }
 
   async function schedule(/** @type {{start: string, end: string, draw_seconds: string, reset?: string, clear?: string}} */ values) {
     const rules = {
@@ -102,41 +113,48 @@ export async function askForNextDrop(names, {asksForStock = true} = {}) {
       draw_seconds: Number(values.draw_seconds) || null,
     };
     const drop = {rules, restocks: stock.restocks(), resetsLimits: Boolean(values.reset), clearsWaitlists: Boolean(values.clear)};
+    setRunning(true);
     try {
       await steps.run(drop, `Click “${SEND}” again to finish.`);
+    } catch (error) {
+      // A browser closes the dialog at the second Escape.
+      if (!dialog.open) say(`The next drop of ${nameOfProduct(skus)} is incomplete. Check its start and its stock.`, true);
+      throw error;
     } finally {
-      stock.element.disabled = steps.hasRestocked();
+      setRunning(false);
       dispatchEvent(new Event('changed'));
     }
     say([describeDrop(skus, drop), steps.describeLimits(), paused].filter(Boolean).join(' '), Boolean(paused));
   }
 
-  await awaitChoice((resolve) => ask({
-    title: `Next drop of ${nameOfProduct(skus)}`,
-    text: `The sale of ${nameSKUs(skus.map(({sku}) => sku))} closes now, and opens again at the start.`,
-    fields: [
-      paused ? openingNotice(paused) : null,
-      field(`Start (${zone})`, {name: 'start', type: 'datetime-local', required: true}),
-      field('End (optional)', {name: 'end', type: 'datetime-local'}),
-      drawField({seconds: Math.max(...skus.map((sku) => sku.draw_seconds ?? 0))}),
-      stock.element,
-      skus.some((sku) => sku.max_per_buyer) ? option('reset', 'Reset all buyers’ limits', 'Earlier orders stop counting. This can’t be undone.') : null,
-      option('clear', `Clear the waitlists (${count(waiting)} waiting)`, 'Otherwise, those buyers are served before the draw. This can’t be undone.'),
-    ],
-    send: SEND,
-    done: (values) => schedule(values).then(resolve),
-  }));
+  await awaitChoice((resolve) => {
+    dialog = ask({
+      title: `Next drop of ${nameOfProduct(skus)}`,
+      text: `The sale of ${nameSKUs(skus.map(({sku}) => sku))} closes now, and opens again at the start.`,
+      fields: [
+        paused ? openingNotice(paused) : null,
+        field(`Start (${zone})`, {name: 'start', type: 'datetime-local', required: true}),
+        field('End (optional)', {name: 'end', type: 'datetime-local'}),
+        drawField({seconds: Math.max(...skus.map((sku) => sku.draw_seconds ?? 0))}),
+        stock.element,
+        skus.some((sku) => sku.max_per_buyer) ? option('reset', 'Reset all buyers’ limits', 'Earlier orders stop counting. This can’t be undone.') : null,
+        option('clear', `Clear the waitlists (${count(waiting)} waiting)`, 'Otherwise, those buyers are served before the draw. This can’t be undone.'),
+      ],
+      send: SEND,
+      done: (values) => schedule(values).then(resolve),
+    });
+    return dialog;
+  });
 }
 
 /**
  * confirmSideEffects must precede a restock. It asks about each side effect of the dry run, and applies the answers.
  * @param {import('./restock-review.js').SideEffects | undefined} effects
  * @param {ReturnType<typeof import('./restock-review.js').preorderLimits>} limits
- * @param {string[]} [product] are the SKUs that a next drop would cover. The default is those that have sold out.
  */
-export async function confirmSideEffects(effects, limits, product) {
+export async function confirmSideEffects(effects, limits) {
   const soldOut = effects?.sold_out_draws;
-  if (soldOut && await askWhetherToWait(soldOut)) await askForNextDrop(product ?? soldOut, {asksForStock: false});
+  if (soldOut && await askWhetherToWait(soldOut)) await askForNextDrop(soldOut, {asksForStock: false});
   await limits.choose(effects);
   await limits.apply();
   if (limits.isChanged()) say(limits.describe()); // The restock may still fail.

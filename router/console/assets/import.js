@@ -10,6 +10,7 @@ import {objectionList} from './objections.js';
 import {rulesInWords} from './policy.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {reading} from './reading.js';
+import {preorderLimits} from './restock-review.js';
 import {retryOn} from './retry.js';
 import {needsFileSettings, withAdvice} from './wording.js';
 
@@ -124,6 +125,7 @@ export function importer(/** @type {() => void} */ done) {
     objections.showRemaining(reasons.map((reason) => ({code: reason.code, detail: `${linesOf(reason)}: ${reason.detail}`})));
   };
 
+  let limits; // The pre-order limits that the attempts to import this delivery have lowered.
   const send = async (more) => {
     const f = Object.fromEntries(new FormData(form));
     const moment = (value) => value && new Date(value).toISOString();
@@ -201,7 +203,9 @@ export function importer(/** @type {() => void} */ done) {
   };
   const act = async () => {
     if (!form.reportValidity()) return; // such as half a time
-    await confirmImport(plan);
+    // A SKU may have sold out since the preview, or may have another pre-order limit.
+    const current = reference.hidden ? plan : await send({dry_run: 1});
+    await confirmImport({...plan, side_effects: current.side_effects}, limits);
     const [turn, confirmed] = [latest, plan];
     const description = `Imported ${file.name}.`;
     let s;
@@ -210,6 +214,7 @@ export function importer(/** @type {() => void} */ done) {
       await reportUnconfirmed(error, confirmed);
       return;
     }
+    if (s.refused === 0) limits = preorderLimits(); // Another import of the file would be another delivery.
     const result = outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']);
     const shortfall = shortfallOf(s);
     const included = s.warnings?.find((warning) => warning.code === 'included-in-count');
@@ -238,6 +243,7 @@ export function importer(/** @type {() => void} */ done) {
   };
   return {element, undone, plan(/** @type {File} */ chosen) {
     file = chosen;
+    limits = preorderLimits();
     firstCount.reset();
     recount.reset();
     arrival.showCounts({});

@@ -20,7 +20,7 @@ export const nameSKUs = (/** @type {string[]} */ skus) =>
  * @returns {Promise<boolean>}
  */
 export function askWhetherToWait(skus) {
-  const warning = `${nameSKUs(skus)} sold out in a draw. The new units would go on sale at once, so the fastest buyers would get them.`;
+  const warning = `${nameSKUs(skus)} ${skus.length === 1 ? 'was' : 'were'} sold in a draw. The new units would go on sale at once, so the fastest buyers would get them.`;
   return awaitChoice((resolve) => ask({
     title: 'Sell these units now?',
     fields: [openingNotice(warning)],
@@ -98,13 +98,13 @@ export function preorderLimits() {
       }
     },
 
-    // describe returns the sentence about the lowered limits, or '' if there are none.
+    // describe returns the message about the lowered limits, or '' if there are none.
     describe() {
       const done = [...lowered].filter(([, {isInEffect}]) => isInEffect);
       const [first] = done;
       if (!first) return '';
       const limit = done.length === 1 ? ` to ${count(first[1].limit)}` : '';
-      return `The pre-order limit of ${nameSKUs(done.map(([sku]) => sku))} was lowered${limit}.`;
+      return `The pre-order limit of ${nameSKUs(done.map(([sku]) => sku))} was lowered${limit}. Undoing the delivery does not raise it again.`;
     },
   };
 }
