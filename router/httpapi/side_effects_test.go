@@ -42,6 +42,10 @@ func TestPreviewOfDeliveryListsSideEffects(t *testing.T) {
 		h.wantSideEffects("the restock of "+sku, dryRun.SideEffects, c.want)
 		h.wantSideEffects("the import of "+sku, h.importFile("delivery=DN-1&dry_run=1", "sku,qty\n"+sku+",4\n").SideEffects, c.want)
 	}
+	h.do("POST", "/v1/skus/sold-out/pause", "").wantStatus(http.StatusOK)
+	h.wantSideEffects("the import of a paused SKU", h.importFile("delivery=DN-1&dry_run=1", "sku,qty\nsold-out,4\n").SideEffects,
+		&api.SideEffects{SoldOutDraws: []string{"sold-out"}})
+
 	file := "sku,qty,backorder_limit\npartial,4,10\n"
 	h.wantSideEffects("an import that sets the limit", h.importFile("delivery=DN-1&existing=policy&dry_run=1", file).SideEffects, nil)
 

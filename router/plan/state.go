@@ -73,7 +73,11 @@ func (s *State) ReservableUnits() int64 {
 
 // isOpen reports whether the SKU accepts reservations. It ignores a stop of all sales, which is temporary.
 func (s *State) isOpen(now api.Time) bool {
-	return !s.Paused && now >= s.Settings.SaleStartsAt && !s.hasEnded(now)
+	return !s.Paused && s.isInSaleWindow(now)
+}
+
+func (s *State) isInSaleWindow(now api.Time) bool {
+	return now >= s.Settings.SaleStartsAt && !s.hasEnded(now)
 }
 
 func (s *State) hasEnded(now api.Time) bool {

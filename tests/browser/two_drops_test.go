@@ -227,6 +227,7 @@ func (b *browser) checkTwoDrawsWithCrowd() {
 	b.failNextWrite("v1/bulk", `"delta":1`, true)
 	b.clickButton("Schedule drop")
 	b.waitForText("Adding the units did not finish")
+	b.waitForText("may or may not have been applied. Click “Schedule drop” again")
 	b.screenshotViewport("light-next-drop-failed")
 	buyers.expectBought(10)
 	b.clickButton("Schedule drop")

@@ -30,9 +30,10 @@ function unknownSpellingCard(orderCount, searched) {
 
 // erasureWithoutOrders offers to erase a searched text that no listed order has as its buyer ID. The audit log and the limits
 // can keep an ID for longer than the orders do.
-export function erasureWithoutOrders(searched, onChange) {
+export function erasureWithoutOrders(searched, hasOtherOrders, onChange) {
+  const otherBuyers = hasOtherOrders ? ' To erase the buyer of an order above, search for the buyer ID on its card instead.' : '';
   return el('p.actions.as-staff', {},
-    el('span.note', {}, 'If you searched for a buyer ID, it may still be in the audit log or count toward a limit.'),
+    el('span.note', {}, `If you searched for a buyer ID, it may still be in the audit log or count toward a limit.${otherBuyers}`),
     el('button', {onclick: () => askErase(searched, [], onChange)}, 'Erase this buyer ID'));
 }
 

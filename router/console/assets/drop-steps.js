@@ -34,6 +34,10 @@ async function send(/** @type {string} */ method, /** @type {string} */ path, /*
   if (result.pending_shards) throw Object.assign(new Error('Part of the cluster has not applied the change yet.'), {isPending: true});
 }
 
+// causeOf omits the usual advice to check an unknown outcome, because a retry of the steps is safe.
+const causeOf = (/** @type {Error & {isOutcomeUnknown?: boolean}} */ error) =>
+  (error.isOutcomeUnknown ? 'Stockade’s response did not arrive in time, so that step may or may not have been applied.' : error.message);
+
 // oneSKUPerLimit returns the SKUs whose reset covers all per-buyer limits. One reset covers a whole limit group.
 function oneSKUPerLimit(/** @type {SKU[]} */ skus) {
   const limited = skus.filter((sku) => sku.max_per_buyer);
@@ -112,11 +116,11 @@ export function dropSteps(/** @type {SKU[]} */ skus) {
       const allow = allowedForRestocks ?? await confirmRestocks(drop);
       await requireLead(drop);
       await schedule(drop, allowedForSchedule).catch((error) => {
-        throw new Error(`Setting the start did not finish, so the later steps were not sent. ${error.message} ${retryAdvice}`);
+        throw new Error(`Setting the start did not finish, so the later steps were not sent. ${causeOf(error)} ${retryAdvice}`);
       });
       for (const {name, run} of stepsAfterSchedule(drop, allow)) {
         await requireLead(drop).then(run).catch((error) => {
-          throw new Error(`The sale is closed until ${when(drop.rules.sale_starts_at)}. ${name} did not finish. ${error.message} ${retryAdvice}`);
+          throw new Error(`The sale is closed until ${when(drop.rules.sale_starts_at)}. ${name} did not finish. ${causeOf(error)} ${retryAdvice}`);
         });
       }
     },

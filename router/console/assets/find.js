@@ -81,7 +81,7 @@ export function find(/** @type {string} */ asked = '') {
     text(found, !list.length ? `No orders found for “${who}”. The order may still be valid. Try the exact buyer ID or the reservation ID, and check your store’s records.${older}`
       : partly ? `No exact match for “${who}”. Showing partial matches.${cut}` : `${units(list.length, 'order')} found: ${sum('reserved')} reserved, ${sum('confirmed')} sold.${cut}`);
     if (hint.length) found.append(' ', ...hint);
-    if (!list.some((r) => r.id === who.toLowerCase() || (!partly && r.buyer_id === who))) stories.append(erasureWithoutOrders(who, again));
+    if (!list.some((r) => r.id === who.toLowerCase() || (!partly && r.buyer_id === who))) stories.append(erasureWithoutOrders(who, list.length > 0, again));
     if (!partly) people.replaceChildren(...await buyerCards(list, who, again));
   };
   const again = () => attempt(button, look, (message) => text(found, message));

@@ -20,7 +20,7 @@ export const nameSKUs = (/** @type {string[]} */ skus) =>
  * @returns {Promise<boolean>}
  */
 export function askWhetherToWait(skus) {
-  const warning = `${nameSKUs(skus)} ${skus.length === 1 ? 'was' : 'were'} sold in a draw. The new units would go on sale at once, so the fastest buyers would get them.`;
+  const warning = `${nameSKUs(skus)} ${skus.length === 1 ? 'was' : 'were'} sold in a draw. The new units would be sold without another draw, so the fastest buyers would get them.`;
   return awaitChoice((resolve) => ask({
     title: 'Sell these units now?',
     fields: [openingNotice(warning)],

@@ -289,7 +289,10 @@ export function ask({title, text: why, fields = [], send, danger = false, done, 
     attempt(button, async () => {
       await done(Object.fromEntries(new FormData(form)));
       dialog.close();
-    }, (message) => text(wrong, message));
+    }, (message) => {
+      text(wrong, message);
+      button.scrollIntoView({block: 'nearest'}); // The message is above the button, and may have pushed it out of view.
+    });
   }}, el('h2', {id: headingID}, title), why ? el('p.note', {}, why) : null, ...fields, wrong,
   el('p.actions', {}, send ? button : null, alternativeButton, el('button', {type: 'button', autofocus: danger, onclick: () => dialog.close()}, send ? 'Cancel' : 'Close')));
   const dialog = el('dialog', {'aria-labelledby': headingID, onclose: () => dialog.remove()}, form);
