@@ -47,6 +47,7 @@ func TestEmptyRowsAndCellsAllocateNothing(t *testing.T) {
 		"omitted rows":          sheet(""),
 		"formatted rows":        sheet(`<row r="#" ht="20" hidden="false"/>`),
 		"visible rows":          sheet(`<row r="#" hidden="0"></row>`),
+		"single quotes":         sheet(`<row r='#' hidden='0'><c r='A#' s='1'/></row>`),
 		"formatted cells":       sheet(`<row r="#"><c r="A#" s="1"/><c r="B#" s="1"></c></row>`),
 		"cells without a place": sheet(`<row r="#"><c s="1"/><c s="1" /></row>`),
 	} {
@@ -151,13 +152,36 @@ func largestClaim(t *testing.T, data string) (largest int64) {
 	return largest
 }
 
-func TestPreparedRowsClaimNoMemoryAsStock(t *testing.T) {
-	const prepared = 5000
+// TestForecastClaimsNoMoreThanFileNeeds compares the largest claim with the memory that is in use at the end.
+func TestForecastClaimsNoMoreThanFileNeeds(t *testing.T) {
 	stock := numberedLines(stockRowXML, forecastRows+200)
-	template := strings.Repeat(`<row><c/><c/><c><v>7</v></c><c t="str"><v>pcs</v></c></row>`, prepared)
-	growth := largestClaim(t, stockWorkbook(t, stock+template)) - largestClaim(t, stockWorkbook(t, stock))
-	if perRow := growth / prepared; perRow >= memoryPerRow {
-		t.Errorf("a prepared row claims %d bytes, want less than the %d of a stored row", perRow, memoryPerRow)
+	withRows := func(cells string) string {
+		return stockWorkbook(t, stock+strings.Repeat("<row>"+cells+"</row>", 500))
+	}
+	const unit = `<c t="str"><v>pcs</v></c>`
+	for name, data := range map[string]string{
+		"row numbers and units": withRows(`<c/><c/><c><v>7</v></c>` + unit),
+		"empty formulas":        withRows(`<c t="str"><f>D1</f><v></v></c><c/>` + unit),
+		"empty shared strings":  withRows(`<c t="s"><v>0</v></c><c/>` + unit),
+		"empty inline strings":  withRows(`<c t="inlineStr"><is><t> </t></is></c><c/>` + unit),
+		"dashes":                withRows(`<c t="str"><v>-</v></c><c t="str"><v>-</v></c>`),
+		"repeated headings":     withRows(`<c t="str"><v>SKU</v></c><c t="str"><v>Qty</v></c>`),
+		"SKUs without quantity": withRows(`<c t="s"><v>1</v></c><c/>` + unit),
+		"shorter SKUs":          withRows(`<c t="str"><v>M</v></c><c><v>5</v></c>`),
+		"covered quantities": workbookWithSheet(t, "<worksheet><sheetData>"+stockHeadingsXML+stock+"</sheetData>"+
+			`<mergeCells><mergeCell ref="B1100:B1200"/></mergeCells></worksheet>`),
+	} {
+		var largest int64
+		file, err := Read(strings.NewReader(data), Options{ClaimMemory: func(bytes int64) error {
+			largest = max(largest, bytes)
+			return nil
+		}})
+		if err != nil {
+			t.Fatalf("%s: Read returned %v", name, err)
+		}
+		if inUse := file.memory.bytes; largest > inUse {
+			t.Errorf("%s: Read claimed %d bytes, want at most the %d that the file needs", name, largest, inUse)
+		}
 	}
 }
 

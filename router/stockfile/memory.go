@@ -54,6 +54,15 @@ func (t *table) addError(r *Row, err api.FieldError) {
 	}
 }
 
+// memoryOfRow returns the memory for a row without errors, whose cells in the given columns are stored.
+func memoryOfRow(cells []string, stored []*column) int {
+	bytes := memoryPerRow + memoryPerCellHash*min(len(cells), maxComparedColumns)
+	for _, c := range stored {
+		bytes += memoryOfCell(cellAt(cells, c.index))
+	}
+	return bytes
+}
+
 // memoryOfCell returns the memory for a stored cell.
 func memoryOfCell(cell string) int {
 	if cell == "" {

@@ -2,127 +2,128 @@ package stockfile
 
 import (
 	"bytes"
-	"cmp"
+	"encoding/xml"
+	"iter"
+	"slices"
+	"strconv"
 )
 
-// The functions in this file look only at the tags of a sheet, and read no values. They exist for the work that must not
-// cost as much as decoding: a template can have millions of formatted empty cells, and an oversized sheet must be rejected
-// at once. The decoder reports all damage, except that in the attributes of a dropped element.
+// This file splits a sheet into its tags without decoding it, for the work that must cost less than encoding/xml does. A
+// template can have millions of formatted empty cells, and an oversized sheet must be rejected at once. No imported value
+// comes from here. The decoder reports all damage, except that in a dropped element.
 
-// findMergeCells returns a sheet's XML from the start of the element mergeCells, which follows the rows. It returns nil if no
-// cells are merged.
-func findMergeCells(content []byte) (mergeCells []byte) {
-	for len(content) > 0 {
-		tag := firstTag(content)
-		if !tag.isEnd() && string(tag.name()) == "mergeCells" {
-			mergeCells = content
-		}
-		content = content[len(tag):]
-	}
-	return mergeCells
+// rawTag is an XML tag together with the text that follows it. A comment, a CDATA section or a declaration is a tag
+// without a name.
+type rawTag struct {
+	source           []byte // The tag and the text, as the sheet has them.
+	name             []byte // It has no namespace prefix.
+	attributes, text []byte
+	depth            int  // It is 1 for the root element.
+	isStart, isEnd   bool // Both are set for a tag such as <c/>.
 }
 
-// countFilledRows returns the number of rows that have a value in the SKU column and in another one. A formula is no value.
-// Templates often have formats, formulas, row numbers or units far below their data.
-func countFilledRows(content []byte, skuIndex int) (count int) {
-	var columnNumber int
-	var isFormula, hasSKU, hasOtherValue bool
-	for len(content) > 0 {
-		tag := firstTag(content)
-		switch name := tag.name(); {
-		case !tag.isEnd() && string(name) == "c":
-			columnNumber = cmp.Or(tag.columnNumber(), columnNumber+1)
-			isFormula = false
-		case string(name) == "f":
-			isFormula = true
-		case !tag.isEnd():
-		case !isFormula && (string(name) == "v" || string(name) == "is"):
-			hasSKU = hasSKU || columnNumber == skuIndex+1
-			hasOtherValue = hasOtherValue || columnNumber != skuIndex+1
-		case string(name) == "row":
-			if hasSKU && hasOtherValue {
-				count++
+// rawTags yields the tags of some XML. A tag is valid until the next one.
+func rawTags(content []byte) iter.Seq[*rawTag] {
+	return func(yield func(*rawTag) bool) {
+		var tag rawTag
+		depth := 0
+		for rest := content; len(rest) > 0; rest = rest[len(tag.source):] {
+			tag = rawTag{}
+			textStart := tag.parseMarkup(rest)
+			textEnd := textStart
+			for textEnd < len(rest) && rest[textEnd] != '<' {
+				textEnd++
 			}
-			columnNumber = 0
-			hasSKU, hasOtherValue = false, false
-		}
-		content = content[len(tag):]
-	}
-	return count
-}
-
-// dropEmptyElements removes the empty cells and rows of a sheet, unless the position of a later one depends on them. It keeps
-// hidden rows and the last row, because a merged cell can give them a value. It overwrites content.
-func dropEmptyElements(content []byte) []byte { return dropEmpty(dropEmpty(content, "c"), "row") }
-
-// dropEmpty is dropEmptyElements for the elements with one name.
-func dropEmpty(content []byte, name string) []byte {
-	kept := content[:0]
-	emptyFrom := 0 // All elements in kept[emptyFrom:] are empty.
-	for len(content) > 0 {
-		tag := firstTag(content)
-		if bytes.HasPrefix(tag, []byte("<!")) { // A comment or a CDATA section can contain text that looks like tags.
-			break
-		}
-		length := len(tag)
-		isEmpty := false
-		switch tagName := tag.name(); {
-		case string(tagName) == name && !tag.isEnd():
-			if bytes.Contains(tag, []byte(` r="`)) {
-				kept = kept[:emptyFrom]
+			tag.source, tag.text = rest[:textEnd], rest[textStart:textEnd]
+			if tag.isStart {
+				depth++
 			}
-			length, isEmpty = measureIfEmpty(content, tag)
-		case name == "c" && string(tagName) == "row" && tag.isEnd():
-			kept = kept[:emptyFrom]
-		}
-		kept = append(kept, content[:length]...)
-		content = content[length:]
-		if !isEmpty {
-			emptyFrom = len(kept)
-		}
-	}
-	return append(kept, content...)
-}
-
-// measureIfEmpty returns the length of the element at the start of content, if it is empty and not hidden. Otherwise, it
-// returns the length of its start tag.
-func measureIfEmpty(content []byte, start rawTag) (length int, isEmpty bool) {
-	if bytes.Contains(start, []byte("hidden")) && !isVisibleByAttribute(start) {
-		return len(start), false
-	}
-	if bytes.HasSuffix(bytes.TrimSpace(start), []byte("/>")) {
-		return len(start), true
-	}
-	if next := firstTag(content[len(start):]); next.isEnd() && bytes.Equal(next.name(), start.name()) {
-		return len(start) + len(next), true
-	}
-	return len(start), false
-}
-
-// isVisibleByAttribute recognizes the attribute that some programs write in every visible row.
-func isVisibleByAttribute(tag rawTag) bool {
-	return bytes.Contains(tag, []byte(` hidden="false"`)) || bytes.Contains(tag, []byte(` hidden="0"`))
-}
-
-// rawTag is an XML tag together with the text that follows it.
-type rawTag []byte
-
-// firstTag returns the tag at the start of some XML.
-func firstTag(content []byte) rawTag {
-	for i := 1; i < len(content); i++ {
-		if content[i] == '<' {
-			return content[:i]
+			tag.depth = depth
+			if tag.isEnd {
+				depth--
+			}
+			if !yield(&tag) {
+				return
+			}
 		}
 	}
-	return content
 }
 
-func (t rawTag) isEnd() bool { return len(t) > 1 && t[1] == '/' }
+// parseMarkup sets the name, the attributes and the kind of the tag at the start of content. It returns the tag's length.
+func (t *rawTag) parseMarkup(content []byte) int {
+	if content[0] != '<' {
+		return 0
+	}
+	if len(content) == 1 || content[1] == '!' || content[1] == '?' { // Its content may look like tags.
+		decoder := xml.NewDecoder(bytes.NewReader(content))
+		_, _ = decoder.RawToken() // The sheet's own decoder reports any damage.
+		return max(1, int(decoder.InputOffset()))
+	}
+	nameStart := len("<")
+	if content[1] == '/' {
+		nameStart = len("</")
+	}
+	nameEnd := nameStart
+	for nameEnd < len(content) && content[nameEnd] > ' ' && content[nameEnd] != '/' && content[nameEnd] != '>' {
+		nameEnd++
+	}
+	var openQuote byte
+	for i := nameEnd; i < len(content); i++ {
+		switch character := content[i]; {
+		case character == openQuote:
+			openQuote = 0
+		case openQuote != 0:
+		case character == '"' || character == '\'':
+			openQuote = character
+		case character == '>':
+			t.name = localName(content[nameStart:nameEnd])
+			t.attributes = content[nameEnd:i]
+			t.isStart = content[1] != '/'
+			t.isEnd = !t.isStart || content[i-1] == '/'
+			return i + 1
+		}
+	}
+	return len(content)
+}
 
-// columnNumber returns the column that the tag of a cell names, from 1. It returns 0 if the tag has no position.
-func (t rawTag) columnNumber() (number int) {
-	_, position, _ := bytes.Cut(t, []byte(" r="))
-	for _, letter := range bytes.TrimLeft(position, `"'$`) {
+// localName returns the name of an element or an attribute without its namespace prefix.
+func localName(name []byte) []byte {
+	for i := 1; i < len(name)-1; i++ {
+		if name[i] == ':' {
+			return name[i+1:]
+		}
+	}
+	return name
+}
+
+// is reports whether the tag starts or ends an element with the given name and depth.
+func (t *rawTag) is(name string, depth int) bool { return t.depth == depth && string(t.name) == name }
+
+// attribute returns the value of an attribute, or nil if the tag does not have it.
+func (t *rawTag) attribute(name string) []byte {
+	for rest := t.attributes; ; {
+		equals := slices.Index(rest, '=')
+		opening := equals + 1
+		for opening < len(rest) && rest[opening] <= ' ' {
+			opening++
+		}
+		if equals < 0 || opening == len(rest) {
+			return nil
+		}
+		length := slices.Index(rest[opening+1:], rest[opening])
+		if length < 0 {
+			return nil
+		}
+		if string(localName(bytes.TrimSpace(rest[:equals]))) == name {
+			return decodeText(rest[opening+1:][:length])
+		}
+		rest = rest[opening+length+len(`""`):]
+	}
+}
+
+// columnNumber returns the column that the tag of a cell states, from 1. It returns 0 if the tag states none.
+func (t *rawTag) columnNumber() (number int) {
+	for _, letter := range bytes.TrimPrefix(t.attribute("r"), []byte("$")) {
 		if letter < 'A' || letter > 'Z' {
 			break
 		}
@@ -131,19 +132,81 @@ func (t rawTag) columnNumber() (number int) {
 	return number
 }
 
-// name returns the name of the tag's element, without a namespace prefix.
-func (t rawTag) name() []byte {
-	start := min(1, len(t))
-	if t.isEnd() {
-		start = 2
+// statedLine returns the line that the tag of a row states, or 0 if it states none.
+func (t *rawTag) statedLine() (line int) {
+	if position := t.attribute("r"); len(position) > 0 {
+		line, _ = strconv.Atoi(string(position))
 	}
-	for i := start; i < len(t); i++ {
-		switch t[i] {
-		case ':':
-			start = i + 1
-		case '>', '/', ' ', '\t', '\r', '\n':
-			return t[start:i]
+	return line
+}
+
+// mayBeHidden reports whether a tag has the attribute hidden, unless it has a value that programs write in visible rows.
+func (t *rawTag) mayBeHidden() bool {
+	hidden := string(t.attribute("hidden"))
+	return hidden != "" && hidden != "0" && hidden != "false"
+}
+
+// decodeText replaces the character references of a text, such as &amp;, and normalizes its line breaks.
+func decodeText(text []byte) []byte {
+	if !slices.Contains(text, '&') && !slices.Contains(text, '\r') {
+		return text
+	}
+	token, _ := xml.NewDecoder(bytes.NewReader(text)).RawToken() // The sheet's own decoder reports any damage.
+	decoded, _ := token.(xml.CharData)
+	return decoded
+}
+
+// findMergeCells returns a sheet's XML from the start of the element mergeCells, which follows the rows. It returns nil if no
+// cells are merged.
+func findMergeCells(content []byte) []byte {
+	if !bytes.Contains(content, []byte("mergeCells")) {
+		return nil
+	}
+	for tag := range rawTags(content) {
+		if tag.isStart && tag.is("mergeCells", rowDepth-1) {
+			return content
 		}
+		content = content[len(tag.source):]
 	}
 	return nil
+}
+
+// dropEmptyElements removes the empty cells and rows of a sheet, unless the position of a later one depends on them. It keeps
+// hidden rows and the last row, because a merged cell can give them a value. It overwrites content.
+func dropEmptyElements(content []byte) []byte {
+	var (
+		kept                          = content[:0]
+		emptyCellsFrom, emptyRowsFrom int // From these offsets, kept has only empty cells, or only empty rows.
+		isInEmptyCell, isInEmptyRow   bool
+		line                          int
+	)
+	for tag := range rawTags(content) {
+		switch {
+		case tag.is("c", cellDepth):
+			if emptyCellsFrom < len(kept) && len(tag.attribute("r")) > 0 {
+				kept = kept[:emptyCellsFrom]
+			}
+			isInEmptyCell = isInEmptyCell || tag.isStart
+		case !tag.is("row", rowDepth):
+			isInEmptyCell, isInEmptyRow = false, false
+		case tag.isStart:
+			statedLine := tag.statedLine()
+			if statedLine > line {
+				kept = kept[:emptyRowsFrom]
+			}
+			line = max(statedLine, line+1)
+			isInEmptyRow = !tag.mayBeHidden()
+		default: // The row ends.
+			kept = kept[:emptyCellsFrom]
+			isInEmptyCell = false
+		}
+		kept = append(kept, tag.source...)
+		if !isInEmptyCell {
+			emptyCellsFrom = len(kept)
+		}
+		if !isInEmptyRow {
+			emptyRowsFrom = len(kept)
+		}
+	}
+	return kept
 }

@@ -21,6 +21,8 @@ const (
 	maxMergedRanges = 1 << 20
 	// rowDepth is the depth of a sheet's rows in its XML. The position of a button has a deeper element of the same name.
 	rowDepth = 3
+	// cellDepth is the depth of a row's cells.
+	cellDepth = rowDepth + 1
 )
 
 // escapedCharacter matches the form in which a workbook stores a character that XML cannot hold.
@@ -91,7 +93,7 @@ func (b *workbook) openSheet(name string, t *table) *sheetReader {
 	}
 	s.content = dropEmptyElements(b.partContent(part))
 	b.Pkg.Store(part, s.content)
-	t.forecast.sheetXML = s.content
+	t.reader = s
 	s.readMergedRanges(findMergeCells(s.content))
 	return s
 }

@@ -27,7 +27,8 @@ func withNamespacePrefix(xml string) string {
 	return strings.ReplaceAll(regexp.MustCompile(`</?`).ReplaceAllString(xml, "${0}x:"), "xmlns=", "xmlns:x=")
 }
 
-// workbookWithSheet returns a minimal workbook that requests a recalculation. Its style 1 is struck through.
+// workbookWithSheet returns a minimal workbook that requests a recalculation. Its style 1 is struck through. Its
+// shared strings are an empty text and "Mug".
 func workbookWithSheet(t testing.TB, sheetXML string) string {
 	const (
 		main      = `xmlns="http://schemas.openxmlformats.org/spreadsheetml/2006/main"`
@@ -43,6 +44,7 @@ func workbookWithSheet(t testing.TB, sheetXML string) string {
 		"_rels/.rels":                relationship("officeDocument", "/xl/workbook.xml"),
 		"xl/_rels/workbook.xml.rels": relationship("worksheet", "worksheets/data.xml"),
 		"xl/worksheets/data.xml":     sheetXML,
+		sharedStringsPart:            `<sst ` + main + `><si><t/></si><si><t>Mug</t></si></sst>`,
 		"xl/workbook.xml": withNamespacePrefix(`<workbook ` + main + ` xmlns:r="` + relations + `"><sheets>` +
 			`<sheet name="Stock" sheetId="1" r:id="r1"/></sheets><calcPr fullCalcOnLoad="1"/></workbook>`),
 		"xl/styles.xml": withNamespacePrefix(`<styleSheet ` + main + `><fonts><font><strike val="0"/></font>` +

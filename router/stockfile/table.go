@@ -1,7 +1,6 @@
 package stockfile
 
 import (
-	"cmp"
 	"iter"
 	"slices"
 	"strings"
@@ -16,6 +15,8 @@ const (
 	maxColumns = 2000
 	// maxMappedColumns limits the columns whose cells are stored.
 	maxMappedColumns = 64
+	// rulerCharacters contains the characters of a cell that only draws a line.
+	rulerCharacters = "-=+_ "
 )
 
 var errTooManyRows = errorf("has more than %d rows: split it into smaller files that each have all rows of their SKUs, "+
@@ -50,7 +51,8 @@ type table struct {
 	watchedColumnCount int      // The number of watched columns that have values.
 	itemTypeColumn     *column  // The column that can mark an item as a service, or nil.
 	variantColumns     variantColumns
-	forecast           sizeForecast
+
+	reader *sheetReader // It is set only while a sheet of a workbook is read.
 }
 
 // rowSource iterates over the rows of a text file, a sheet or a JSON file. It yields each row with all its cells. It may
@@ -93,7 +95,7 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 			return err
 		}
 		if !t.isJSON {
-			hasContent := func(c *column) bool { return strings.Trim(cellAt(cells, c.index), "-=+_ ") != "" }
+			hasContent := func(c *column) bool { return strings.Trim(cellAt(cells, c.index), rulerCharacters) != "" }
 			differsFromHeading := func(c *column) bool {
 				return c.Heading == "" || strings.TrimSpace(cellAt(cells, c.index)) != c.Heading
 			}
@@ -112,6 +114,11 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 		}
 		if err := t.storeRow(r, cells, stored); err != nil {
 			return err
+		}
+		if len(t.Rows) == forecastRows && t.reader != nil {
+			if err := t.reader.checkForecast(r.LineNumbers[0], stored); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -143,14 +150,11 @@ func (t *table) storeRow(r *Row, cells []string, stored []*column) error {
 			c.sampleNumber = strings.Clone(cell)
 		}
 	}
-	bytes := memoryPerRow + memoryPerCellHash*len(r.cellHashes) + MemoryPerError*len(r.Errors)
 	for _, c := range stored {
-		cell := cellAt(cells, c.index)
-		c.cells = append(c.cells, strings.Clone(cell))
-		bytes += memoryOfCell(cell)
+		c.cells = append(c.cells, strings.Clone(cellAt(cells, c.index)))
 	}
 	t.Rows = append(t.Rows, r)
-	return cmp.Or(t.UseMemory(bytes), t.checkForecast(r.LineNumbers[0], bytes))
+	return t.UseMemory(memoryOfRow(cells, stored) + MemoryPerError*len(r.Errors))
 }
 
 // checkRowWidths rejects the rows of a text file that have more or fewer cells than there are headings. It tolerates

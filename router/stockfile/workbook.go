@@ -106,7 +106,7 @@ func (t *table) loadBestSheet(book *workbook) error {
 		sheet := &table{Options: t.Options, File: File{memory: t.memory}}
 		reader := book.openSheet(name, sheet)
 		err := sheet.readHeadingsAndStoreRows(reader.rows, reader.rows)
-		sheet.forecast.sheetXML = nil // The rows keep their table, but must not keep the XML.
+		sheet.reader = nil // The rows keep their table, but must not keep the XML.
 		if reader.err != nil {
 			return errorf("cannot be read, because the sheet %s is damaged: %v", quoteCell(name), reader.err)
 		}

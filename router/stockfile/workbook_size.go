@@ -5,6 +5,8 @@ import (
 	"bufio"
 	"cmp"
 	"errors"
+	"iter"
+	"slices"
 	"strings"
 )
 
@@ -20,10 +22,7 @@ const (
 	// them. It is more than ten times the longest cell of Excel.
 	maxXMLTokenBytes = 4 << 20
 
-	// maxFilledRows is the number of filled rows above which a sheet is oversized. It exceeds MaxRows, because titles
-	// and repeated headings do not count toward that limit.
-	maxFilledRows = MaxRows + MaxRows/10
-	// forecastRows is the number of stored rows that show whether a sheet contains stock data, and how large its rows are.
+	// forecastRows is the number of stored rows after which the size of the remaining rows is checked.
 	forecastRows = 1000
 )
 
@@ -73,28 +72,84 @@ func scanPart(part *zip.File) (elements int, err error) {
 	}
 }
 
-// sizeForecast predicts the size of a sheet from its first stored rows.
-type sizeForecast struct {
-	sheetXML         []byte // It is nil for a file that is not a workbook, and once the sheet has been read.
-	smallestRowBytes int    // The least memory that a stored row has needed.
+// checkForecast returns an error if the rows below a line are certain to exceed MaxRows or the memory. It counts only the rows
+// and the cells that will be stored, so that it never rejects a sheet that fits.
+func (s *sheetReader) checkForecast(line int, stored []*column) error {
+	t := s.table
+	if t.NoRowLimit && t.memory.claim == nil {
+		return nil
+	}
+	// A merged cell replaces the values that it covers, and a format can hide those of a column that is not mapped.
+	uncertain := filter(stored, func(c *column) bool {
+		coversRows := func(merged mergedRange) bool {
+			return merged.index == c.index && merged.lastLine > max(line, merged.firstLine)
+		}
+		return !c.isMapped() || slices.ContainsFunc(s.mergedRanges, coversRows)
+	})
+	skuColumn := t.columnFor("sku")
+	rowCount := len(t.Rows)
+	var bytes int64
+	for cells := range s.cellPrefixesBelow(line) {
+		for _, c := range uncertain {
+			if c.index < len(cells) {
+				cells[c.index] = ""
+			}
+		}
+		sku := strings.TrimSpace(cellAt(cells, skuColumn.index))
+		mayBeRuler := strings.Trim(sku, rulerCharacters+"0") == "" // A format can display 0 as a dash.
+		if mayBeRuler || strings.HasPrefix(skuColumn.Heading, sku) {
+			continue
+		}
+		rowCount++
+		if rowCount > MaxRows && !t.NoRowLimit {
+			return errTooManyRows
+		}
+		bytes += int64(memoryOfRow(cells, stored))
+	}
+	return t.memory.claimWithTemporary(bytes)
 }
 
-// checkForecast is called with the line and the memory of each stored row. After forecastRows, it returns an error if the rest of the
-// sheet would exceed MaxRows or the memory. It assumes that each remaining row is as small as the smallest so far.
-func (t *table) checkForecast(line, rowBytes int) error {
-	f := &t.forecast
-	f.smallestRowBytes = min(cmp.Or(f.smallestRowBytes, rowBytes), rowBytes)
-	if len(t.Rows) != forecastRows || f.sheetXML == nil {
-		return nil
+// cellPrefixesBelow yields the start of each cell's text, for the rows below a line. The cells are valid until the next row.
+func (s *sheetReader) cellPrefixesBelow(lastSkippedLine int) iter.Seq[[]string] {
+	return func(yield func([]string) bool) {
+		var (
+			line, columnNumber int
+			valueType          []byte
+			cells              []string
+		)
+		for tag := range rawTags(s.content) {
+			isValue := tag.is("v", cellDepth+1) || string(tag.name) == "t"
+			switch {
+			case tag.isStart && tag.is("row", rowDepth):
+				line = max(tag.statedLine(), line+1)
+				columnNumber, cells = 0, cells[:0]
+			case line <= lastSkippedLine:
+			case tag.is("row", rowDepth):
+				if !yield(cells) {
+					return
+				}
+			case tag.isStart && tag.is("c", cellDepth):
+				columnNumber = cmp.Or(tag.columnNumber(), columnNumber+1)
+				valueType = tag.attribute("t")
+			case isValue && !tag.isEnd && len(cells) < columnNumber && columnNumber <= maxColumns:
+				if prefix := s.book.cellPrefix(valueType, tag.text); prefix != "" {
+					cells = append(cells, make([]string, columnNumber-len(cells))...)
+					cells[columnNumber-1] = prefix
+				}
+			}
+		}
 	}
-	filledRows := countFilledRows(f.sheetXML, t.columnFor("sku").index)
-	if !t.NoRowLimit && filledRows > t.lastHeadingLine+maxFilledRows {
-		return errTooManyRows
+}
+
+// cellPrefix returns the start of a cell's text, given the cell's type and its first value. It returns only one character of a
+// number, whose length depends on its format.
+func (b *workbook) cellPrefix(valueType, rawValue []byte) string {
+	value := decodeText(rawValue)
+	switch string(valueType) {
+	case "s":
+		return b.sharedString(strings.TrimSpace(string(value))).text
+	case "inlineStr", "str":
+		return unescapeCharacters(string(value))
 	}
-	if filledRows <= line {
-		return nil
-	}
-	// The same share of the remaining lines, such as repeated headings, is assumed not to be stored.
-	remainingRows := (filledRows - line) * forecastRows / (line - t.lastHeadingLine)
-	return t.memory.claimWithTemporary(int64(remainingRows) * int64(f.smallestRowBytes))
+	return string(value[:min(1, len(value))])
 }

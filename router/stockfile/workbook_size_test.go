@@ -43,7 +43,7 @@ func TestOversizedSheetIsNotDecoded(t *testing.T) {
 		return nil
 	}
 	for want, rows := range map[string]string{
-		errTooManyRows.Error(): strings.Repeat("<row><c><v>7</v></c><c><v>1</v></c></row>", maxFilledRows+1),
+		errTooManyRows.Error(): strings.Repeat("<row><c><v>7</v></c><c><v>1</v></c></row>", MaxRows+1),
 		"limit of 4 MiB":       strings.Repeat(" ", maxXMLTokenBytes),
 		"1048576 rows":         strings.Repeat("<row/>", excelize.TotalRows),
 		errFull.Error():        "<row>" + strings.Repeat("<c><v>1</v></c>", 800_000) + "</row>",
@@ -55,17 +55,12 @@ func TestOversizedSheetIsNotDecoded(t *testing.T) {
 	}
 }
 
-// TestOnlyFilledRowsMakeSheetOversized checks that a template may have many prepared rows.
-func TestOnlyFilledRowsMakeSheetOversized(t *testing.T) {
-	for cells, want := range map[string]int{
-		"<c><v>1</v></c><c><is><t>A</t></is></c>": 3,
-		"<c><v>1</v></c><c><f>A1</f><v>1</v></c>": 0,
-		`<c r="B1"><v>1</v></c><c><v>1</v></c>`:   0,
-	} {
-		rows := strings.Repeat(withNamespacePrefix("<row>"+cells+"</row>"), 3)
-		if got := countFilledRows([]byte(rows), 0); got != want {
-			t.Errorf("a sheet with rows of %s has %d filled rows, want %d", cells, got, want)
-		}
+func TestPreparedRowsDoNotCountTowardRowLimit(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	prepared := strings.Repeat(`<row><c t="s"><v>0</v></c><c t="s"><v>0</v></c></row>`, MaxRows+MaxRows/8)
+	data := stockWorkbook(t, numberedLines(stockRowXML, forecastRows)+prepared)
+	if file, err := Read(strings.NewReader(data), Options{}); err != nil || len(file.Rows) != forecastRows {
+		t.Errorf("Read returned %d rows and %v, want %d rows", len(file.Rows), err, forecastRows)
 	}
 }
 
