@@ -415,10 +415,13 @@ func (s *stock) setMetadata(bucketNo uint32, text []byte) {
 // checkAndClearTouched checks the invariant of every bucket that has changed, and notes the unsettled ones.
 func (s *State) checkAndClearTouched() error {
 	for _, bucketNo := range s.stock.touchedBuckets {
-		if err := s.stock.at(bucketNo).checkInvariant(); err != nil {
+		b := s.stock.at(bucketNo)
+		if err := b.checkInvariant(); err != nil {
 			return err
 		}
-		s.noteIfUnsettled(bucketNo)
+		if b.hasWaitlist || b.backorderQueuesRef != 0 { // An ordinary checkout skips the call.
+			s.noteIfUnsettled(bucketNo)
+		}
 	}
 	s.stock.touchedBuckets = s.stock.touchedBuckets[:0]
 	return nil
