@@ -8,11 +8,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"stockade/router/api"
 )
@@ -26,9 +25,8 @@ type adminClient struct {
 
 const (
 	adminTimeout          = 30 * time.Second
-	adminConcurrency      = 16       // concurrent requests, for runs with many SKUs
 	maxAdminResponseBytes = 16 << 20 // the limit on the size of a response body
-	maxSKUsPerImport      = 1000     // SKUs per import request
+	maxSKUsPerRequest     = 1000     // SKUs per import or read
 	// finalPassTimeoutPerSKU is how much each SKU adds to finalSKUPassTimeout.
 	finalPassTimeoutPerSKU = 10 * time.Millisecond
 )
@@ -40,7 +38,7 @@ func finalSKUPassTimeout(skus int) time.Duration {
 }
 
 func newAdminClient(c *Config) *adminClient {
-	transport := &http.Transport{MaxIdleConnsPerHost: adminConcurrency, TLSClientConfig: c.TLS}
+	transport := &http.Transport{TLSClientConfig: c.TLS}
 	return &adminClient{baseURL: c.AdminURL, token: c.Token, http: &http.Client{Timeout: adminTimeout, Transport: transport}}
 }
 
@@ -54,12 +52,12 @@ func (a *adminClient) getCluster(ctx context.Context) (c api.Cluster, err error)
 // createSKUs creates SKUs whose sale ends at the given time. It imports them in bulk, because creating 20,000 SKUs
 // individually takes minutes.
 func (a *adminClient) createSKUs(ctx context.Context, skus []string, units int64, end time.Time) error {
-	for part := range slices.Chunk(skus, maxSKUsPerImport) {
+	for part := range slices.Chunk(skus, maxSKUsPerRequest) {
 		rows := csvBody("sku,on_hand,sale_ends_at\n")
 		for _, sku := range part {
 			rows = fmt.Appendf(rows, "%s,%d,%s\n", sku, units, end.UTC().Format(time.RFC3339))
 		}
-		if err := a.importSKUs(ctx, rows); err != nil {
+		if err := a.importSKUs(ctx, nil, rows); err != nil {
 			return err
 		}
 	}
@@ -78,11 +76,11 @@ func (a *adminClient) createDropSKU(ctx context.Context, p dropPolicy) error {
 	start := p.start.UTC().Truncate(time.Millisecond).Format(time.RFC3339Nano)
 	const header = "sku,on_hand,max_per_buyer,sale_starts_at,sale_ends_at,draw_seconds"
 	row := fmt.Sprintf("%s,%d,1,%s,%s,%d", p.sku, p.units, start, p.end.UTC().Format(time.RFC3339), p.draw/time.Second)
-	return a.importSKUs(ctx, csvBody(header+"\n"+row+"\n"))
+	return a.importSKUs(ctx, nil, csvBody(header+"\n"+row+"\n"))
 }
 
-func (a *adminClient) importSKUs(ctx context.Context, rows csvBody) error {
-	responseBody, err := a.send(ctx, adminRequest{method: http.MethodPost, path: "/v1/skus/import", body: rows})
+func (a *adminClient) importSKUs(ctx context.Context, options url.Values, rows csvBody) error {
+	responseBody, err := a.send(ctx, adminRequest{method: http.MethodPost, path: "/v1/skus/import?" + options.Encode(), body: rows})
 	if err != nil {
 		return fmt.Errorf("import: %w", err)
 	}
@@ -92,26 +90,25 @@ func (a *adminClient) importSKUs(ctx context.Context, rows csvBody) error {
 			return fmt.Errorf("import: %w", err)
 		}
 		if r.Problem != nil {
-			return fmt.Errorf("create %s: %d %s %s", r.SKU, r.Status, r.Problem.Code, r.Problem.Detail)
+			return fmt.Errorf("import %s: %d %s %s", r.SKU, r.Status, r.Problem.Code, r.Problem.Detail)
 		}
 	}
 	return nil
 }
 
-// restock adds units to the SKUs of a run. It is idempotent.
-func (a *adminClient) restock(ctx context.Context, skus []string, units int64, key string) error {
-	requests := newAdminGroup()
-	for _, sku := range skus {
-		requests.Go(func() error {
-			return a.do(ctx, adminRequest{
-				method:         http.MethodPost,
-				path:           skuPath(sku, "/restock"),
-				idempotencyKey: key,
-				body:           api.RestockRequest{Quantity: units, Reference: "benchmark"},
-			})
-		})
+// restock adds units to the SKUs of a run. It is idempotent, because the import identifies a delivery by its reference.
+func (a *adminClient) restock(ctx context.Context, skus []string, units int64, reference string) error {
+	options := url.Values{"delivery": {reference}, "allow": {api.ObjectionMayBeCounted}} // The initial stock does not include these units.
+	for part := range slices.Chunk(skus, maxSKUsPerRequest) {
+		rows := csvBody("sku,quantity\n")
+		for _, sku := range part {
+			rows = fmt.Appendf(rows, "%s,%d\n", sku, units)
+		}
+		if err := a.importSKUs(ctx, options, rows); err != nil {
+			return err
+		}
 	}
-	return requests.Wait()
+	return nil
 }
 
 // removeAvailableStock removes the available units of the SKUs, which would otherwise dwarf the real stock in the
@@ -119,49 +116,66 @@ func (a *adminClient) restock(ctx context.Context, skus []string, units int64, k
 func (a *adminClient) removeAvailableStock(skus []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), finalSKUPassTimeout(len(skus)))
 	defer cancel()
-	requests := newAdminGroup()
-	for _, name := range skus {
-		requests.Go(func() error {
-			var sku api.SKU
-			if err := a.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(name, "?consistency=strong"), result: &sku}); err != nil {
-				return err
-			}
-			adjustment := api.AdjustRequest{Delta: -(sku.Available + sku.InTransit), Reason: "benchmark"}
-			return a.do(ctx, adminRequest{method: http.MethodPost, path: skuPath(name, "/adjust"), idempotencyKey: name + "-empty", body: adjustment})
-		})
+	options := url.Values{"existing": {"count"}, "booked": {"now"}, "shipped": {"none"}}
+	for part := range slices.Chunk(skus, maxSKUsPerRequest) {
+		existing, err := a.getSKUs(ctx, part)
+		if err != nil || len(existing) == 0 {
+			continue
+		}
+		rows := csvBody("sku,on_hand\n")
+		for i := range existing {
+			sku := &existing[i]
+			rows = fmt.Appendf(rows, "%s,%d\n", sku.SKU, sku.Reserved+sku.Committed)
+		}
+		_ = a.importSKUs(ctx, options, rows)
 	}
-	_ = requests.Wait()
 }
 
+// getSKUs returns those of up to maxSKUsPerRequest SKUs that exist, in the given order. The read is linearizable.
+func (a *adminClient) getSKUs(ctx context.Context, skus []string) ([]api.SKU, error) {
+	var list api.SKUList
+	err := a.do(ctx, adminRequest{method: http.MethodPost, path: "/v1/stock?consistency=strong", body: api.AvailabilityRequest{SKUs: skus}, result: &list})
+	return list.Data, err
+}
+
+// getAudits returns the stock levels of each SKU, and whether they are balanced.
 func (a *adminClient) getAudits(ctx context.Context, skus []string) ([]api.Audit, error) {
-	all := make([]api.Audit, len(skus))
-	requests := newAdminGroup()
-	for i, sku := range skus {
-		requests.Go(func() error {
-			return a.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(sku, "/audit"), result: &all[i]})
-		})
+	all := make([]api.Audit, 0, len(skus))
+	for part := range slices.Chunk(skus, maxSKUsPerRequest) {
+		existing, err := a.getSKUs(ctx, part)
+		if err != nil {
+			return nil, err
+		}
+		var summary api.AuditSummary
+		err = a.do(ctx, adminRequest{method: http.MethodPost, path: "/v1/stock/audit", body: api.AvailabilityRequest{SKUs: part}, result: &summary})
+		if err != nil {
+			return nil, err
+		}
+		if len(existing) != len(part) || summary.Balanced+len(summary.Unbalanced) != len(part) {
+			return nil, errors.New("some SKUs of the run no longer exist")
+		}
+		isUnbalanced := make(map[string]bool)
+		for i := range summary.Unbalanced {
+			isUnbalanced[summary.Unbalanced[i].SKU] = true
+		}
+		for i := range existing {
+			sku := &existing[i]
+			all = append(all, api.Audit{SKU: sku.SKU, Balanced: !isUnbalanced[sku.SKU], Sums: sku.Sums})
+		}
 	}
-	return all, requests.Wait()
+	return all, nil
 }
 
 func skuPath(sku, suffix string) string { return "/v1/skus/" + api.SKUSegment(sku) + suffix }
-
-// newAdminGroup returns a group that sends at most adminConcurrency requests at once.
-func newAdminGroup() *errgroup.Group {
-	requests := new(errgroup.Group)
-	requests.SetLimit(adminConcurrency)
-	return requests
-}
 
 // csvBody is a request body in CSV format.
 type csvBody []byte
 
 // adminRequest describes one request to the admin port.
 type adminRequest struct {
-	method, path   string
-	idempotencyKey string // The idempotency key, which may be empty.
-	body           any    // A csvBody, a value to encode as JSON, or nil.
-	result         any    // The value to decode the response into, or nil.
+	method, path string
+	body         any // A csvBody, a value to encode as JSON, or nil.
+	result       any // The value to decode the response into, or nil.
 }
 
 func (a *adminClient) do(ctx context.Context, c adminRequest) error {
@@ -174,13 +188,6 @@ func (a *adminClient) do(ctx context.Context, c adminRequest) error {
 	}
 	return nil
 }
-
-// responseError is an error response of Stockade.
-type responseError struct {
-	status, code, detail string
-}
-
-func (e *responseError) Error() string { return e.status + " " + e.code + " " + e.detail }
 
 // send sends a request and returns the response body. It returns an error unless the status is 2xx.
 func (a *adminClient) send(ctx context.Context, c adminRequest) ([]byte, error) {
@@ -200,13 +207,12 @@ func (a *adminClient) send(ctx context.Context, c adminRequest) ([]byte, error) 
 	req.Header.Set("Content-Type", "application/json")
 	if isTable {
 		req.Header.Set("Content-Type", "text/csv")
+	}
+	if _, isBatchRead := c.body.(api.AvailabilityRequest); isTable || isBatchRead {
 		req.Header.Set("X-Timeout-Ms", strconv.FormatInt(adminTimeout.Milliseconds(), 10))
 	}
 	if a.token != "" {
 		req.Header.Set("Authorization", "Bearer "+a.token)
-	}
-	if c.idempotencyKey != "" {
-		req.Header.Set("Idempotency-Key", c.idempotencyKey)
 	}
 	res, err := a.http.Do(req)
 	if err != nil {
@@ -222,7 +228,7 @@ func (a *adminClient) send(ctx context.Context, c adminRequest) ([]byte, error) 
 		if json.Unmarshal(responseBody, &p) != nil {
 			return nil, fmt.Errorf("%s: %.200q", res.Status, bytes.TrimSpace(responseBody))
 		}
-		return nil, &responseError{status: res.Status, code: p.Code, detail: p.Detail}
+		return nil, fmt.Errorf("%s %s %s", res.Status, p.Code, p.Detail)
 	}
 	return responseBody, nil
 }

@@ -2,7 +2,6 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -114,18 +113,12 @@ func (c *cleaner) removeAll(ctx context.Context, dataPort *adminClient) error {
 	return c.changeSKUs(ctx, api.BulkRequest{SKUs: skus, Delete: true})
 }
 
-func (c *cleaner) findExistingSKUs(ctx context.Context) (existing []string, err error) {
-	for _, sku := range c.skus {
-		err := c.admin.do(ctx, adminRequest{method: http.MethodGet, path: skuPath(sku, "?consistency=strong")})
-		if e, ok := errors.AsType[*responseError](err); ok && e.code == "sku-not-found" {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		existing = append(existing, sku)
+func (c *cleaner) findExistingSKUs(ctx context.Context) (names []string, err error) {
+	existing, err := c.admin.getSKUs(ctx, c.skus)
+	for i := range existing {
+		names = append(names, existing[i].SKU)
 	}
-	return existing, nil
+	return names, err
 }
 
 // changeSKUs applies a bulk change, which adds only one entry to the audit log.

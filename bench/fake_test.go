@@ -52,31 +52,54 @@ func newFakeCluster(t *testing.T, fault string) *fakeCluster {
 		for i, row := range rows[1:] {
 			sku := row[0]
 			units, _ := strconv.ParseInt(row[1], 10, 64)
-			f.skus[sku] = &api.Audit{SKU: sku, Balanced: fault != "unbalanced", Sums: api.Sums{OnHand: units, Available: units}}
+			switch query := r.URL.Query(); {
+			case query.Get("existing") == "count":
+				units -= f.skus[sku].OnHand
+			case !query.Has("delivery"):
+				f.skus[sku] = &api.Audit{SKU: sku, Balanced: fault != "unbalanced"}
+			}
+			f.skus[sku].OnHand += units
+			f.skus[sku].Available += units
 			_ = json.NewEncoder(w).Encode(api.ImportResult{Line: i + 2, SKU: sku, Status: http.StatusCreated})
 		}
 	})
-	mux.HandleFunc("POST /v1/skus/{sku}/restock", func(w http.ResponseWriter, r *http.Request) {
-		var q api.RestockRequest
-		if json.NewDecoder(r.Body).Decode(&q) == nil {
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			sku := f.skus[r.PathValue("sku")]
-			sku.OnHand += q.Quantity
-			sku.Available += q.Quantity
-			writeJSON(w, http.StatusOK, struct{}{})
+	mux.HandleFunc("POST /v1/stock", func(w http.ResponseWriter, r *http.Request) {
+		var list api.SKUList
+		for _, sku := range f.requestedSKUs(r) {
+			list.Data = append(list.Data, api.SKU{SKU: sku.SKU, Sums: sku.Sums})
 		}
+		writeJSON(w, http.StatusOK, list)
 	})
-	mux.HandleFunc("GET /v1/skus/{sku}/audit", func(w http.ResponseWriter, r *http.Request) {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		writeJSON(w, http.StatusOK, f.skus[r.PathValue("sku")])
+	mux.HandleFunc("POST /v1/stock/audit", func(w http.ResponseWriter, r *http.Request) {
+		var summary api.AuditSummary
+		for _, sku := range f.requestedSKUs(r) {
+			if sku.Balanced {
+				summary.Balanced++
+			} else {
+				summary.Unbalanced = append(summary.Unbalanced, sku)
+			}
+		}
+		writeJSON(w, http.StatusOK, summary)
 	})
 	f.handleReservations(mux)
 	f.handleCleanup(mux)
 	f.Server = httptest.NewServer(mux)
 	t.Cleanup(f.Close)
 	return f
+}
+
+// requestedSKUs returns copies of the existing SKUs that the body of a request names.
+func (f *fakeCluster) requestedSKUs(r *http.Request) (found []api.Audit) {
+	var q api.AvailabilityRequest
+	_ = json.NewDecoder(r.Body).Decode(&q)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, name := range q.SKUs {
+		if sku := f.skus[name]; sku != nil {
+			found = append(found, *sku)
+		}
+	}
+	return found
 }
 
 func (f *fakeCluster) handleReservations(mux *http.ServeMux) {
@@ -139,25 +162,6 @@ func (f *fakeCluster) act(reservation *api.Reservation, op api.ActionOp) bool {
 
 // handleCleanup serves the requests with which a rehearsal removes its data.
 func (f *fakeCluster) handleCleanup(mux *http.ServeMux) {
-	mux.HandleFunc("GET /v1/skus/{sku}", func(w http.ResponseWriter, r *http.Request) {
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		sku := f.skus[r.PathValue("sku")]
-		if sku == nil {
-			writeJSON(w, http.StatusNotFound, api.Problem{Code: "sku-not-found"})
-			return
-		}
-		writeJSON(w, http.StatusOK, sku.Sums)
-	})
-	mux.HandleFunc("POST /v1/skus/{sku}/adjust", func(_ http.ResponseWriter, r *http.Request) {
-		var q api.AdjustRequest
-		_ = json.NewDecoder(r.Body).Decode(&q)
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		sku := f.skus[r.PathValue("sku")]
-		sku.OnHand += q.Delta
-		sku.Available += q.Delta
-	})
 	mux.HandleFunc("GET /v1/skus/{sku}/reservations", func(w http.ResponseWriter, r *http.Request) {
 		const pageSize = 3
 		f.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"stockade/router/api"
@@ -19,14 +20,11 @@ const routerCheckTimeout = 5 * time.Second
 // its choice, because a run that bypasses routers does not measure what buyers get.
 func (r *benchmarkRun) findUsableRouters(ctx context.Context, cluster *api.Cluster) (addresses []string) {
 	errs := make([]error, len(cluster.Routers))
-	checks := newAdminGroup()
+	var checks sync.WaitGroup
 	for i := range cluster.Routers {
-		checks.Go(func() error {
-			errs[i] = r.checkRouter(ctx, &cluster.Routers[i], cluster.ClusterID)
-			return nil
-		})
+		checks.Go(func() { errs[i] = r.checkRouter(ctx, &cluster.Routers[i], cluster.ClusterID) })
 	}
-	_ = checks.Wait()
+	checks.Wait()
 	for i, router := range cluster.Routers {
 		if errs[i] != nil {
 			r.onProgress(Progress{Notice: fmt.Sprintf("Warning: cannot use router %s: %v", router.ID, errs[i])})

@@ -2,10 +2,14 @@ package main
 
 import (
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"stockade/internal/testutil/clitest"
@@ -85,4 +89,33 @@ func TestRehearsalOfDrop(t *testing.T) {
 	runCLI(t, append(small, "--target", addrs.Ops)...).ExpectCodeAndStderr(t, exitError, "check --target")
 	runCLI(t, "cluster", "stop-sales", "--ops-url", "http://"+addrs.Ops).ExpectCodeAndStderr(t, exitOK)
 	runCLI(t, small...).ExpectCodeAndStderr(t, exitError, "sales are stopped")
+}
+
+// TestBenchSendsNoRequestPerSKU checks the requests that create, restock, reconcile and empty the SKUs of a run.
+func TestBenchSendsNoRequestPerSKU(t *testing.T) {
+	suite.Require(t, suite.Full) // It uses real time.
+	addrs := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1", "--seed", "none")...).addrs
+	var requests atomic.Int64
+	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		requests.Add(1)
+		r.SetURL(&url.URL{Scheme: "http", Host: addrs.Ops})
+	}})
+	defer proxy.Close()
+
+	// The workload "mix" leaves confirmed orders, which the removal of its unlimited stock must tolerate.
+	for _, workload := range []string{"mix", "restock --stock 5"} {
+		requests.Store(0)
+		args := strings.Fields("bench " + workload + " --skus 100 --rate 100 --duration 500ms --warmup 0s --quiet --ops-url " + proxy.URL)
+		runCLI(t, args...).ExpectCodeAndStderr(t, exitOK)
+		if got := requests.Load(); got > 10 {
+			t.Errorf("%s sent %d requests to the admin port for 100 SKUs, want at most 10", workload, got)
+		}
+	}
+	var skus api.SKUPage
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, addrs.Ops, "/v1/skus?with=available&limit=1000", "", nil).Decode(t, &skus)
+	for _, sku := range skus.Data {
+		if *sku.Available > 10 {
+			t.Fatalf("SKU %s has %d available units after the run, want its unlimited stock removed", sku.SKU, *sku.Available)
+		}
+	}
 }
