@@ -164,15 +164,15 @@ func (p *Preview) planRound(ctx context.Context, skus []string) error {
 	if err != nil {
 		return err
 	}
-	var items []router.PlanItem
+	items := make([]router.PlanItem, 0, len(stocks))
 	for _, stock := range stocks {
 		before := p.Router.StateOf(stock)
-		if change, isValid := p.changeOf(before.SKU, before.Settings); isValid {
+		if change, isValid := p.changeOf(before.SKU, &before.Settings); isValid {
 			items = append(items, router.PlanItem{Before: before, Change: change})
 		}
 	}
 	if p.isCheck && len(p.selection) == 1 && len(stocks) == 0 && p.Action.Rules != "" {
-		if change, isValid := p.changeOf(skus[0], api.PatchSKURequest{}); isValid {
+		if change, isValid := p.changeOf(skus[0], &api.PatchSKURequest{}); isValid {
 			items = append(items, router.PlanItem{Change: change})
 		}
 	}
@@ -236,13 +236,13 @@ func (p *Preview) read(
 
 // changeOf returns the planner's form of the action for a SKU with the given policy. isValid is false if the rules do not fit
 // that policy, so that the change is going to reject the SKU.
-func (p *Preview) changeOf(sku string, settings api.PatchSKURequest) (change *plan.Change, isValid bool) {
+func (p *Preview) changeOf(sku string, settings *api.PatchSKURequest) (change *plan.Change, isValid bool) {
 	a := &p.Action
 	change = &plan.Change{SKU: sku, Paused: a.Paused, Delete: a.Delete, Allowed: p.Allowed}
 	switch {
 	case a.Rules != "":
-		change.Policy = &settings
-		return change, applyAndValidate(&p.rules, &settings) == nil
+		change.Policy = new(*settings)
+		return change, applyAndValidate(&p.rules, change.Policy) == nil
 	case a.Delta != 0:
 		change.Movement = &plan.Movement{Delta: a.Delta, HappenedAt: a.HappenedAt, AllowNegative: a.AllowNegative, IsDelivery: a.Delta > 0}
 	case a.SoldBefore != 0:

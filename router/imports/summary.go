@@ -73,7 +73,6 @@ func formatOptional(n *int64) string {
 func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 	s := &api.ImportSummary{
 		Reading: im.File.Reading,
-		Changes: im.largestChanges(resultOf),
 		Reasons: []api.ImportReason{},
 		Ignored: []string{},
 		Sheets:  append([]string{}, im.File.UnreadSheets...),
@@ -90,12 +89,33 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 			s.Repeated++
 		}
 	}
-	im.summarizeNewSKUs(s, resultOf)
+	hasNoEffect := im.summarizeOutcomes(s, resultOf)
+	effectOf := func(row int) api.ImportResult { // It spares the work of describing a rejection again.
+		if hasNoEffect[row] {
+			return api.ImportResult{}
+		}
+		return resultOf(row)
+	}
+	s.Changes = im.largestChanges(effectOf)
+	im.summarizeNewSKUs(s, effectOf)
 	im.summarizeWarnings(s, resultOf)
-	im.summarizeNotes(s, resultOf)
-	im.summarizeShortfalls(s, resultOf)
-	im.summarizeShipments(s, resultOf)
+	im.summarizeNotes(s, effectOf)
+	im.summarizeShortfalls(s, effectOf)
+	im.summarizeShipments(s, effectOf)
 	im.summarizeCounts(s, resultOf)
+	// If no row needs the missing column, the answer cannot matter. With existing=policy,count, the rows are accepted
+	// without their counts, so the answer does matter.
+	if s.Refused == 0 && !im.RecordsInventoryCounts {
+		asksForColumn := func(p api.ImportPart) bool { return p.Asked && p.Parameter == "columns" }
+		s.Reading.Parts = slices.DeleteFunc(slices.Clone(s.Reading.Parts), asksForColumn)
+	}
+	return s
+}
+
+// summarizeOutcomes counts the outcomes, and groups the rejections by reason. It reports for each row whether its result has
+// none of the fields that describe a change.
+func (im *Import) summarizeOutcomes(s *api.ImportSummary, resultOf ResultFunc) (hasNoEffect []bool) {
+	hasNoEffect = make([]bool, len(im.File.Rows))
 	counts := map[api.ImportOutcome]*int{
 		api.ImportCreated: &s.Created,
 		api.ImportChanged: &s.Changed,
@@ -113,6 +133,7 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 		if r.Problem == nil {
 			continue
 		}
+		hasNoEffect[i] = !r.PartlyApplied && r.Problem.Code != allocator.CodeSKUExists.String()
 		reason := problemGroupingKey(r.Problem)
 		if r.PartlyApplied {
 			s.PartlyApplied++
@@ -154,13 +175,7 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 		r.Lines = formatLineRanges(lines[i])
 	}
 	slices.SortStableFunc(s.Reasons, func(a, b api.ImportReason) int { return cmp.Compare(b.Count, a.Count) })
-	// If no row needs the missing column, the answer cannot matter. With existing=policy,count, the rows are accepted
-	// without their counts, so the answer does matter.
-	if s.Refused == 0 && !im.RecordsInventoryCounts {
-		asksForColumn := func(p api.ImportPart) bool { return p.Asked && p.Parameter == "columns" }
-		s.Reading.Parts = slices.DeleteFunc(slices.Clone(s.Reading.Parts), asksForColumn)
-	}
-	return s
+	return hasNoEffect
 }
 
 // maxListedSKUs is the number of new SKUs, and of changed SKUs, up to which a summary lists all of them.
