@@ -17,13 +17,14 @@ import (
 // maxParallelPauses is the number of SKUs of one anchor shard that PauseInterruptedDraws pauses at the same time.
 const maxParallelPauses = 256
 
-// PlanEndOfStop adds the plan of each SKU that has a draw to a summary, if all sales are stopped. It changes nothing.
+// PlanEndOfStop adds the plan of each SKU with an unfinished draw to a summary, if all sales are stopped. It changes nothing.
 func (r *Router) PlanEndOfStop(ctx context.Context, summary *plan.Summary) error {
-	if r.SalesStoppedSince() == 0 {
+	stoppedSince := r.SalesStoppedSince()
+	if stoppedSince == 0 {
 		return nil
 	}
 	for shard := range allocator.ShardID(r.anchorShardCount) {
-		skus, err := r.listSKUsWithDraw(ctx, shard)
+		skus, err := r.listSKUsWithDraw(ctx, shard, stoppedSince)
 		if err == nil {
 			err = r.ForEachStock(ctx, skus, func(stock *Stock) { summary.Add(r.planEndOfStop(stock)) })
 		}
@@ -39,18 +40,18 @@ func (r *Router) planEndOfStop(stock *Stock) *plan.Plan {
 	return new(plan.For(r.StateOf(stock), change, plan.Facts{Now: api.TimeOf(r.logTime())}))
 }
 
-// listSKUsWithDraw returns the SKUs of one anchor shard that have a draw.
-func (r *Router) listSKUsWithDraw(ctx context.Context, shard allocator.ShardID) (skus []allocator.SKU, err error) {
-	request := shardrpc.ListSKUsRequest{Shard: shard, Limit: shardrpc.MaxSKUsPerListOrLookup}
+// listSKUsWithDraw returns the SKUs of one anchor shard whose draw had not ended when sales were stopped. The stop cannot have
+// interrupted any other draw.
+func (r *Router) listSKUsWithDraw(ctx context.Context, shard allocator.ShardID, stoppedSince api.Time) (skus []allocator.SKU, err error) {
+	hasDraw := shardrpc.SKUFilter{RequiredFlags: shardrpc.FlagUnfinishedDraw, Now: allocator.Millis(stoppedSince)}
+	request := shardrpc.ListSKUsRequest{Shard: shard, Limit: shardrpc.MaxSKUsPerListOrLookup, Filter: hasDraw}
 	for {
 		pageCtx, cancel := r.withDeadlineTimer(ctx)
 		page, err := r.dispatcher.ListSKUs(pageCtx, request)
 		cancel()
 		for i := range page.SKUs {
 			request.After = page.SKUs[i].SKU
-			if page.SKUs[i].Policy.DrawLength != 0 {
-				skus = append(skus, request.After)
-			}
+			skus = append(skus, request.After)
 		}
 		if err != nil || len(page.SKUs) < request.Limit {
 			return skus, asUnavailable(err)
@@ -71,7 +72,7 @@ func (r *Router) PauseInterruptedDraws(ctx context.Context) (paused []string, er
 	pausedByShard := make([][]string, r.anchorShardCount)
 	errs := make([]error, r.anchorShardCount)
 	_ = InParallel(r.anchorShardCount, r.anchorShardCount, func(i int) error {
-		pausedByShard[i], errs[i] = r.pauseDrawsOfShard(ctx, allocator.ShardID(i), "stop "+stoppedSince.String())
+		pausedByShard[i], errs[i] = r.pauseDrawsOfShard(ctx, allocator.ShardID(i), stoppedSince)
 		return nil
 	})
 	paused = slices.Concat(pausedByShard...)
@@ -79,9 +80,10 @@ func (r *Router) PauseInterruptedDraws(ctx context.Context) (paused []string, er
 	return paused, errors.Join(errs...)
 }
 
-// pauseDrawsOfShard is PauseInterruptedDraws for one anchor shard. job marks the pauses of this stop.
-func (r *Router) pauseDrawsOfShard(ctx context.Context, shard allocator.ShardID, job string) (paused []string, err error) {
-	skus, err := r.listSKUsWithDraw(ctx, shard)
+// pauseDrawsOfShard is PauseInterruptedDraws for one anchor shard.
+func (r *Router) pauseDrawsOfShard(ctx context.Context, shard allocator.ShardID, stoppedSince api.Time) (paused []string, err error) {
+	job := "stop " + stoppedSince.String() // It marks the pauses of this stop.
+	skus, err := r.listSKUsWithDraw(ctx, shard, stoppedSince)
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -188,24 +187,14 @@ func TestUnknownAndSimilarSKUs(t *testing.T) {
 }
 
 func TestSearchForSimilarSKUsDoesNotListTheCatalog(t *testing.T) {
-	const catalogSize = 200
-	h := newHarness(t)
-	catalog := "sku,on_hand\n"
-	for i := range catalogSize {
-		catalog += fmt.Sprintf("cap-%d,1\n", i)
-	}
-	h.importRows("", catalog)
-	listed := func() int {
-		h.shards.Mu.Lock()
-		defer h.shards.Mu.Unlock()
-		return h.shards.ListedSKUs
-	}
-	before := listed()
-	if got, want := outcomesOf(h.importRows("", "sku,on_hand\nCAP-7,1\nhat,1\n")), "similar-sku created"; got != want {
-		t.Errorf("the import has the outcomes %q, want %q", got, want)
-	}
-	if rows := listed() - before; rows > catalogSize/10 {
-		t.Errorf("the import listed %d of %d SKUs, want only those that may be similar", rows, catalogSize)
+	h := newCatalogHarness(t)
+	rows := h.countListedSKUs(func() {
+		if got, want := outcomesOf(h.importRows("", "sku,on_hand\nCAP-7,1\nhat,1\n")), "similar-sku created"; got != want {
+			t.Errorf("the import has the outcomes %q, want %q", got, want)
+		}
+	})
+	if rows > costCatalogSize/15 {
+		t.Errorf("the import listed %d of %d SKUs, want only those that may be similar", rows, costCatalogSize)
 	}
 }
 

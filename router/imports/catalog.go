@@ -1,8 +1,10 @@
 package imports
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
@@ -15,7 +17,7 @@ import (
 )
 
 // Two rules compare a file with the SKUs that it does not name. A new SKU may be another spelling of one of them, and a count
-// may be meant to cover them. One list serves both. Unless it must find the omitted SKUs, the shards return only the
+// may be meant to cover them. One list serves both. Unless it must name the omitted SKUs, the shards return only the
 // SKUs that may resemble a new one.
 
 // unnamedSKUs describes the existing SKUs that no row of the file names.
@@ -26,39 +28,56 @@ type unnamedSKUs struct {
 
 // compareWithCatalog returns the existing SKUs that resemble new ones, by the result of foldSKU. It also adds the rows for the
 // parameter missing.
-func (im *Import) compareWithCatalog(ctx context.Context) (similar map[string]string, err error) {
+func (im *Import) compareWithCatalog(ctx context.Context, existing map[string]*currentSKU) (similar map[string]string, err error) {
 	isNewSpelling := make(map[string]bool)
 	for i, row := range im.File.Rows {
 		if s := &im.steps[i]; s.err == nil && s.Outcome == api.ImportCreated && !im.Allowed.Has(api.ObjectionSimilarSKU) {
 			isNewSpelling[foldSKU(row.SKU)] = true
 		}
 	}
-	isNeeded := len(isNewSpelling) > 0 || im.ZeroesMissing
-	listsOmitted := im.RecordsInventoryCounts && (im.ReportsOmitted || im.ZeroesMissing)
-	if !isNeeded && !listsOmitted {
+	if im.RecordsInventoryCounts && im.ReportsOmitted && !im.ZeroesMissing {
+		im.omittedCount = im.countOmittedSKUs(ctx, existing)
+	}
+	if len(isNewSpelling) == 0 && !im.ZeroesMissing {
 		return nil, nil
 	}
-	unnamed, err := im.readUnnamedSKUs(ctx, isNewSpelling, listsOmitted)
-	switch {
-	case err != nil && isNeeded:
-		return nil, err
-	case err == nil && listsOmitted:
-		im.omittedCount = new(len(unnamed.omitted))
+	unnamed, err := im.readUnnamedSKUs(ctx, isNewSpelling)
+	if err != nil || !im.ZeroesMissing {
+		return unnamed.bySpelling, err
 	}
-	if im.ZeroesMissing {
-		return unnamed.bySpelling, im.addRowsForMissingSKUs(ctx, unnamed.omitted)
+	im.omittedCount = new(len(unnamed.omitted))
+	return unnamed.bySpelling, im.addRowsForMissingSKUs(ctx, unnamed.omitted)
+}
+
+// countOmittedSKUs returns the number of SKUs that a count omits, or nil if the shards cannot count them. The shards return
+// no SKU, so a short file costs little in a large catalog. named contains the existing SKUs of the file.
+func (im *Import) countOmittedSKUs(ctx context.Context, named map[string]*currentSKU) *int {
+	selection := router.SKUSelection{Prefix: im.CountedPrefix}
+	selection.StockedAt = cmp.Or(allocator.Millis(im.DefaultCountedAt), math.MaxInt64)
+	var omitted int
+	err := router.Retry(ctx, func() (err error) {
+		omitted, err = im.Router.CountSKUs(ctx, selection)
+		return err
+	})
+	if err != nil {
+		return nil
 	}
-	return unnamed.bySpelling, nil
+	for sku, current := range named {
+		if im.ShouldCount(sku, current.HasOwnStock(), current.CreatedAt) {
+			omitted--
+		}
+	}
+	return new(max(0, omitted)) // A named SKU may have been deleted since it was read.
 }
 
 // readUnnamedSKUs reads the catalog. isNewSpelling contains the results of foldSKU for the new SKUs.
-func (im *Import) readUnnamedSKUs(ctx context.Context, isNewSpelling map[string]bool, listsOmitted bool) (unnamed unnamedSKUs, err error) {
+func (im *Import) readUnnamedSKUs(ctx context.Context, isNewSpelling map[string]bool) (unnamed unnamedSKUs, err error) {
 	isNamed := im.NamedSKUs()
 	var selection router.SKUSelection
 	if len(isNewSpelling) == 0 {
 		selection.Prefix = im.CountedPrefix
 	}
-	if !listsOmitted {
+	if !im.ZeroesMissing {
 		selection.Spellings = shardrpc.NewSpellingSet(isNewSpelling)
 	}
 	err = router.Retry(ctx, func() error {
@@ -73,7 +92,7 @@ func (im *Import) readUnnamedSKUs(ctx context.Context, isNewSpelling map[string]
 					unnamed.bySpelling[foldSKU(sku)] = sku
 				}
 				hasOwnStock := !page[i].Policy.Untracked && !page[i].Policy.IsBundle
-				if listsOmitted && im.ShouldCount(sku, hasOwnStock, api.Time(page[i].Created)) {
+				if im.ZeroesMissing && im.ShouldCount(sku, hasOwnStock, api.Time(page[i].Created)) {
 					unnamed.omitted = append(unnamed.omitted, sku)
 				}
 			}

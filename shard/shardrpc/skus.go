@@ -91,10 +91,13 @@ type SKUFilter struct {
 
 	// Spellings omits most SKUs that resemble none of some names. The caller must compare the names of the rows.
 	Spellings SpellingSet `json:"Resembles,omitempty"`
+	// StockedAt selects the SKUs that had been created at this time, and are neither bundles nor untracked. The previous
+	// release ignores the field, so use it only with CountsDecided, and check the rows with MatchesStockedAt.
+	StockedAt allocator.Millis `json:"StockedAt,omitzero"`
 }
 
-// Matches reports whether a SKU passes the filter. It ignores FlagSoldOut, which the caller must check. It calls
-// name only if it needs the product name.
+// Matches reports whether a SKU passes the filter. It ignores FlagSoldOut and StockedAt, which the caller must check.
+// It calls name only if it needs the product name.
 func (f *SKUFilter) Matches(sku allocator.SKU, p *allocator.Policy, lowStock, hasShortfall bool, name func() string) bool {
 	var has SKUFlag
 	flags := [...]bool{
@@ -125,6 +128,11 @@ func (f *SKUFilter) MatchesSoldOut(isSoldOut bool) bool {
 	return f.RequiredFlags&FlagSoldOut == 0
 }
 
+// MatchesStockedAt reports whether a SKU passes the filter's StockedAt.
+func (f *SKUFilter) MatchesStockedAt(row *allocator.SKUSummary) bool {
+	return f.StockedAt == 0 || row.Created <= f.StockedAt && !row.Policy.IsBundle && !row.Policy.Untracked
+}
+
 // containsFold reports whether text contains word, ignoring case. The word must be in lower case and not empty.
 // ASCII text, the common case, is searched without an allocation.
 func containsFold(text, word string) bool {
@@ -142,6 +150,7 @@ func containsFold(text, word string) bool {
 // Evaluate computes the response to the request from a view of the ledger.
 func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a ListSKUsResponse) {
 	a.KnowsShortfallFlag = (r.Filter.RequiredFlags|r.Filter.ExcludedFlags)&FlagShortfall != 0
+	usesSoldOut := (r.Filter.RequiredFlags|r.Filter.ExcludedFlags)&FlagSoldOut != 0
 	for s := range view.AnchoredSKURows(names, r.Prefix, r.After) {
 		if len(a.SKUs) >= r.Limit && !r.CountOnly {
 			break
@@ -157,9 +166,15 @@ func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a L
 		if !r.Filter.Matches(s.SKU(), s.Policy(), s.IsLowInStock(), a.KnowsShortfallFlag && s.HasShortfall(), name) {
 			continue
 		}
-		if r.CountOnly || r.CountsDecided && isDecided {
+		if r.Filter.StockedAt != 0 && !r.Filter.MatchesStockedAt(new(s.Summary())) {
+			continue
+		}
+		if r.CountOnly || r.CountsDecided && (isDecided || !usesSoldOut) {
 			a.Count++
 			continue
+		}
+		if len(a.SKUs) == shortListRows {
+			a.SKUs = slices.Grow(a.SKUs, r.Limit-len(a.SKUs))
 		}
 		row := s.Summary()
 		row.Name = name()
@@ -167,6 +182,10 @@ func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a L
 	}
 	return a
 }
+
+// shortListRows is the length at which a list gets room for a whole page. Rows are large, so growing a full page step by
+// step would cost more than reading it.
+const shortListRows = 64
 
 // decideSoldOut reports whether a SKU is sold out, if its anchor shard alone can tell. A bundle depends on its components,
 // and a SKU without available units here depends on the other active shards.

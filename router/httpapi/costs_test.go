@@ -1,0 +1,104 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"stockade/internal/testutil/simtime"
+)
+
+// costCatalogSize is the number of SKUs that newCatalogHarness adds.
+const costCatalogSize = 300
+
+// catalogFile returns a stock file with costCatalogSize SKUs.
+func catalogFile(prefix string) string {
+	var file strings.Builder
+	file.WriteString("sku,on_hand\n")
+	for i := range costCatalogSize {
+		fmt.Fprintf(&file, "%s%d,%d\n", prefix, i, i%2)
+	}
+	return file.String()
+}
+
+// newCatalogHarness returns a harness with SKUs whose names start with "cap-". Half of them are sold out.
+func newCatalogHarness(t *testing.T) *harness {
+	h := newHarness(t)
+	h.importRows("", catalogFile("cap-"))
+	return h
+}
+
+// countListedSKUs returns the number of SKUs that the shards list during a call of work.
+func (h *harness) countListedSKUs(work func()) int {
+	listed := func() int {
+		h.shards.Mu.Lock()
+		defer h.shards.Mu.Unlock()
+		return h.shards.ListedSKUs
+	}
+	before := listed()
+	work()
+	return listed() - before
+}
+
+func TestShortCountDoesNotListTheCatalog(t *testing.T) {
+	for _, isPreviousRelease := range []bool{false, true} {
+		h := newCatalogHarness(t)
+		h.shards.Mu.Lock()
+		h.shards.IgnoresReadHints = isPreviousRelease
+		h.shards.Mu.Unlock()
+		h.do("PUT", "/v1/skus/cap-postage", `{"tracked":false}`).wantStatus(http.StatusCreated)
+		h.do("PUT", "/v1/skus/cap-pair", `{"components":[{"sku":"cap-1","quantity":2}]}`).wantStatus(http.StatusCreated)
+		countedAt := h.moment()
+		h.createSKU("cap-newer", 5)
+		for when, want := range map[string]int{"counted_at=" + countedAt: costCatalogSize - 1, "booked=now": costCatalogSize} {
+			listed := h.countListedSKUs(func() {
+				s := h.importFile("dry_run=1&existing=count&prefix=cap-&"+when, "sku,on_hand\ncap-1,4\ncap-postage,1\n")
+				if s.Omitted == nil || *s.Omitted != want {
+					t.Errorf("the count with %s returned %+v, want %d omitted SKUs", when, s, want)
+				}
+			})
+			if listed > 0 && !isPreviousRelease {
+				t.Errorf("the count with %s listed %d SKUs, want none", when, listed)
+			}
+		}
+	}
+}
+
+func TestResumingAllSalesListsOnlyDraws(t *testing.T) {
+	h := newCatalogHarness(t)
+	h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
+	listed := h.countListedSKUs(func() {
+		h.do("GET", "/v1/cluster/resume-sales/check", "").wantStatus(http.StatusOK)
+		h.do("POST", "/v1/cluster/resume-sales", "").wantStatus(http.StatusOK)
+	})
+	if listed > 0 {
+		t.Errorf("resuming sales listed %d SKUs without a draw, want none", listed)
+	}
+}
+
+// TestAllocationsOfRejectedSKUs compares previews that reject every SKU with similar ones that reject none.
+// It runs in virtual time, so that a slow machine adds no background work.
+func TestAllocationsOfRejectedSKUs(t *testing.T) { simtime.Test(t, testAllocationsOfRejectedSKUs) }
+
+func testAllocationsOfRejectedSKUs(t *testing.T) {
+	h := newCatalogHarness(t)
+	perSKU := func(preview func()) float64 { return testing.AllocsPerRun(2, preview) / costCatalogSize }
+	previewImport := func(prefix string) float64 {
+		return perSKU(func() { h.importFile("dry_run=1", catalogFile(prefix)) })
+	}
+	if accepted, rejected := previewImport("hat-"), previewImport("CAP-"); rejected > accepted+60 {
+		t.Errorf("an imported row with an objection needs %.0f allocations, want little more than the %.0f of another row", rejected, accepted)
+	}
+
+	previewDeletion := func() float64 {
+		return perSKU(func() {
+			h.do("POST", "/v1/bulk?dry_run=1", `{"prefix":"cap-","delete":true}`).wantStatus(http.StatusOK)
+		})
+	}
+	rejected := previewDeletion()
+	h.do("POST", "/v1/bulk", `{"prefix":"cap-","paused":true}`).wantStatus(http.StatusOK)
+	if accepted := previewDeletion(); rejected > accepted+12 {
+		t.Errorf("a SKU that cannot be deleted needs %.0f allocations, want little more than the %.0f of another SKU", rejected, accepted)
+	}
+}
