@@ -112,7 +112,7 @@ func (t *table) loadBestSheet(book *workbook) error {
 		}
 		skus := sheet.skusWithQuantity()
 		skuCount := len(skus)
-		if errors.Is(err, errTooManyRows) && skuCount > 0 {
+		if errors.Is(err, errTooManyRows) && sheet.quantityColumnIndex() >= 0 {
 			skuCount = MaxRows // A sheet that only exceeds the rows that were read must not be imported instead.
 		}
 		options = append(options, api.ImportOption{Value: name, Result: "SKUs with a quantity: " + strconv.Itoa(skuCount)})

@@ -55,6 +55,33 @@ func TestOversizedSheetIsNotDecoded(t *testing.T) {
 	}
 }
 
+// TestOversizedSheetIsNotSkipped has no quantity in the rows that are read before the forecast.
+func TestOversizedSheetIsNotSkipped(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	book := excelize.NewFile()
+	_, err := book.NewSheet("Extra")
+	err = errors.Join(err, book.SetSheetRow("Extra", "A1", &[]any{"SKU", "Qty"}), book.SetSheetRow("Extra", "A2", &[]any{"Mug", 5}))
+	sheet, streamErr := book.NewStreamWriter("Sheet1")
+	if err = errors.Join(err, streamErr); err != nil {
+		t.Fatal(err)
+	}
+	err = sheet.SetRow("A1", []any{"SKU", "Qty"})
+	for i := range MaxRows + 1 {
+		row := []any{fmt.Sprint("Tee-", i)}
+		if i >= forecastRows {
+			row = append(row, 1)
+		}
+		err = errors.Join(err, sheet.SetRow(fmt.Sprint("A", i+2), row))
+	}
+	var data bytes.Buffer
+	if err = errors.Join(err, sheet.Flush(), book.Write(&data)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Read(&data, Options{}); !errors.Is(err, errTooManyRows) {
+		t.Errorf("Read returned %v, want %v", err, errTooManyRows)
+	}
+}
+
 func TestPreparedRowsDoNotCountTowardRowLimit(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	prepared := strings.Repeat(`<row><c t="s"><v>0</v></c><c t="s"><v>0</v></c></row>`, MaxRows+MaxRows/8)
