@@ -31,6 +31,7 @@ func TestObjections(t *testing.T) {
 		step{"shared group", b.checkSharedGroup},
 		step{"restock after a draw", b.checkRestockAfterDraw},
 		step{"kept pre-orders", b.checkKeptPreorders},
+		step{"repeated import of pre-orders", b.checkRepeatedImportOfPreorders},
 	)
 }
 

@@ -126,3 +126,29 @@ func (b *browser) checkKeptPreorders() {
 	b.clickButton("Keep taking pre-orders")
 	b.expectSKU("sled", `sku.on_hand === 4 && sku.backorder_limit === 10`)
 }
+
+// checkRepeatedImportOfPreorders closes an import while it starts, and then chooses the file again after a failure.
+// It needs the sled.
+func (b *browser) checkRepeatedImportOfPreorders() {
+	preview := func() {
+		b.uploadFile("delivery.csv", "sku,qty\nsled,3\n")
+		b.waitForText("These SKUs already exist.")
+		b.setImportOption("numbers", "delivery")
+		b.setImportOption("delivery", "DN-8")
+	}
+	b.visit("/#/skus", skuListReady)
+	preview()
+	b.expectButtons([]string{"Import 1 SKU"}, nil)
+	eval[any](b, `window.importButton = `+displayedButtons+`.find((e) => e.textContent === 'Import 1 SKU');
+		importButton.click(); `+displayedButtons+`.find((e) => e.textContent === 'Close').click(); 0`)
+	b.waitFor(`importButton.ariaDisabled === 'false' && !document.querySelector('dialog[open]')`)
+
+	preview()
+	b.failNextWrite("v1/skus/import", "", false)
+	b.clickButton("Import 1 SKU")
+	b.clickButton("Lower limit and restock")
+	b.waitForText("import the file again")
+	preview()
+	b.clickButton("Import 1 SKU")
+	b.expectSKU("sled", `sku.on_hand === 7 && sku.backorder_limit === 7`)
+}

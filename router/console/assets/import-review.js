@@ -8,7 +8,7 @@ import {confirmCheck} from './opening.js';
 /**
  * confirmImport must precede an import. It throws an AbortError if the user cancels.
  * @param {{warnings?: {code: string, detail: string}[], side_effects?: SideEffects}} dryRun
- * @param {ReturnType<typeof import('./restock-review.js').preorderLimits>} limits must be the same for all attempts to import a file.
+ * @param {ReturnType<typeof import('./restock-review.js').preorderLimits>} limits must be the same for all attempts to import a delivery.
  */
 export async function confirmImport({warnings = [], side_effects: effects}, limits) {
   const detailOf = (/** @type {string} */ wanted) => warnings.find(({code}) => code === wanted)?.detail;

@@ -125,7 +125,7 @@ export function importer(/** @type {() => void} */ done) {
     objections.showRemaining(reasons.map((reason) => ({code: reason.code, detail: `${linesOf(reason)}: ${reason.detail}`})));
   };
 
-  let limits; // The pre-order limits that the attempts to import this delivery have lowered.
+  const limitsByDelivery = new Map(); // The pre-order limits that the attempts to import each delivery have lowered.
   const send = async (more) => {
     const f = Object.fromEntries(new FormData(form));
     const moment = (value) => value && new Date(value).toISOString();
@@ -203,18 +203,21 @@ export function importer(/** @type {() => void} */ done) {
   };
   const act = async () => {
     if (!form.reportValidity()) return; // such as half a time
-    // A SKU may have sold out since the preview, or may have another pre-order limit.
-    const current = reference.hidden ? plan : await send({dry_run: 1});
-    await confirmImport({...plan, side_effects: current.side_effects}, limits);
     const [turn, confirmed] = [latest, plan];
+    // A SKU may have sold out since the preview, or may have another pre-order limit.
+    const current = reference.hidden ? confirmed : await send({dry_run: 1});
+    if (turn !== latest || element.hidden) return; // The user has changed or closed the preview meanwhile.
+    const delivery = form.elements.delivery.value.trim();
+    if (!limitsByDelivery.has(delivery)) limitsByDelivery.set(delivery, preorderLimits());
+    await confirmImport({...confirmed, side_effects: current.side_effects}, limitsByDelivery.get(delivery));
     const description = `Imported ${file.name}.`;
     let s;
-    try { s = await send({plan: plan.plan}); } catch (error) {
+    try { s = await send({plan: confirmed.plan}); } catch (error) {
       if (!error.isOutcomeUnknown && error.code !== 'precondition-failed') throw error;
       await reportUnconfirmed(error, confirmed);
       return;
     }
-    if (s.refused === 0) limits = preorderLimits(); // Another import of the file would be another delivery.
+    if (s.refused === 0) limitsByDelivery.delete(delivery); // After an undo, the reference can be used for other units.
     const result = outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']);
     const shortfall = shortfallOf(s);
     const included = s.warnings?.find((warning) => warning.code === 'included-in-count');
@@ -243,7 +246,6 @@ export function importer(/** @type {() => void} */ done) {
   };
   return {element, undone, plan(/** @type {File} */ chosen) {
     file = chosen;
-    limits = preorderLimits();
     firstCount.reset();
     recount.reset();
     arrival.showCounts({});
