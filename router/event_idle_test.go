@@ -17,7 +17,7 @@ func (x *eventTest) startStream() (received *atomic.Int64, stop func()) {
 	var stream sync.WaitGroup
 	stream.Go(func() {
 		_ = x.router.StreamEvents(ctx, EventStreamRequest{}, func(batch *EventBatch) error {
-			if !batch.BehindSince.IsZero() {
+			if !batch.BehindSince.IsZero() && ctx.Err() == nil { // The cancellation can fail a read.
 				x.t.Errorf("the stream is behind since %v, want it up to date", batch.BehindSince)
 			}
 			for _, p := range batch.Pages {
