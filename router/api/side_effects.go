@@ -3,7 +3,7 @@ package api
 // SideEffects lists the results of a change that are often intended, and so meet no objection. The console asks about them.
 type SideEffects struct {
 	// SoldOutDraws lists the SKUs that have sold out in a draw, and whose new units would be sold without another draw.
-	// A SKU counts as sold out if it has fewer units left than the delivery adds.
+	// After the draw, a SKU counts as sold out if it has fewer units left than the delivery adds.
 	SoldOutDraws []string `json:"sold_out_draws,omitempty"`
 	// ReopenedPreorders lists the SKUs for which a delivery makes room for further pre-orders.
 	ReopenedPreorders []ReopenedPreorders `json:"reopened_preorders,omitempty"`

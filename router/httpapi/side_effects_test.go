@@ -22,6 +22,7 @@ func TestPreviewOfDeliveryListsSideEffects(t *testing.T) {
 		return &api.SideEffects{ReopenedPreorders: []api.ReopenedPreorders{{SKU: sku, BackorderLimit: limit, Units: units}}}
 	}
 	h := newHarness(t)
+	runningDraw := fmt.Sprintf(`"sale_starts_at":"%s","draw_seconds":3600`, api.TimeOf(h.shards.Now()))
 	for sku, c := range map[string]struct {
 		definition string
 		want       *api.SideEffects
@@ -30,6 +31,7 @@ func TestPreviewOfDeliveryListsSideEffects(t *testing.T) {
 		"sold-out":  {`"on_hand":0,` + pastDraw, &api.SideEffects{SoldOutDraws: []string{"sold-out"}}},
 		"in-stock":  {`"on_hand":4,` + pastDraw, nil},
 		"leftover":  {`"on_hand":1,` + pastDraw, &api.SideEffects{SoldOutDraws: []string{"leftover"}}},
+		"drawing":   {`"on_hand":1,` + runningDraw, nil},
 		"ended":     {`"on_hand":0,"sale_ends_at":"1999-01-02T00:00:00Z",` + pastDraw, nil},
 		"scheduled": {`"on_hand":0,"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60`, nil},
 		"partial":   {`"on_hand":0,"backorder_limit":10`, reopened("partial", 10, 4)},

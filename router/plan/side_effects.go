@@ -4,15 +4,17 @@ import "stockade/router/api"
 
 // This file has the notes that the API reports as api.SideEffects.
 
-// noteDelivery notes the effects of a delivery that adds units. A SKU counts as sold out if it has fewer units left than the
-// delivery adds, because expired reservations leave a few. So does a SKU whose stock is unknown. A pause makes no
-// difference, because resuming the SKU starts no draw.
+// noteDelivery notes the effects of a delivery that adds units.
 func (p *Plan) noteDelivery(units int64) {
 	before, after := p.Before, p.After
 	if row := p.Change.Row; row == nil || !row.SetsBackorderLimit { // Such a row would restore a lowered limit.
 		p.ReopenedPreorders = min(units, before.Settings.BackorderLimit)
 	}
-	p.FollowsSoldOutDraw = after.hasDraw() && after.isInSaleWindow(p.now) && units > before.ReservableUnits()
+	// After the draw, expired reservations leave a few units of a SKU that has sold out. An unknown stock counts as none.
+	left := before.ReservableUnits()
+	isSoldOut := left == 0 || (left < units && p.now >= after.openToAllAt())
+	// A pause makes no difference, because resuming the SKU starts no draw.
+	p.FollowsSoldOutDraw = isSoldOut && after.hasDraw() && after.isInSaleWindow(p.now)
 }
 
 // SideEffects returns the side effects of the plan, or nil. Groups.Shared has those that span SKUs.

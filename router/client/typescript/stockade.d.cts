@@ -1577,8 +1577,8 @@ export interface Shortage {
 /** The results of a change that are often intended, and so meet no objection. The console asks about them. */
 export interface SideEffects {
   /**
-   * The SKUs that have sold out in a draw, and whose new units would be sold without another draw. A SKU counts as sold
-   * out if it has fewer units left than the delivery adds.
+   * The SKUs that have sold out in a draw, and whose new units would be sold without another draw. After the draw, a
+   * SKU counts as sold out if it has fewer units left than the delivery adds.
    */
   sold_out_draws?: string[]
   /** The SKUs for which a delivery makes room for further pre-orders. */
