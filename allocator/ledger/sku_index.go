@@ -118,6 +118,9 @@ func (l SKURow) SKU() allocator.SKU { return l.sku() }
 // Policy returns the SKU's policy. The caller must not modify it.
 func (l SKURow) Policy() *allocator.Policy { return &l.policy }
 
+// Created returns the log time at which the SKU was created.
+func (l SKURow) Created() allocator.Millis { return l.created }
+
 // Available returns the available units in this shard's bucket, or allocator.UntrackedAvailable for an untracked SKU.
 func (l SKURow) Available() allocator.Quantity { return l.reservableUnits() }
 

@@ -129,8 +129,8 @@ func (f *SKUFilter) MatchesSoldOut(isSoldOut bool) bool {
 }
 
 // MatchesStockedAt reports whether a SKU passes the filter's StockedAt.
-func (f *SKUFilter) MatchesStockedAt(row *allocator.SKUSummary) bool {
-	return f.StockedAt == 0 || row.Created <= f.StockedAt && !row.Policy.IsBundle && !row.Policy.Untracked
+func (f *SKUFilter) MatchesStockedAt(created allocator.Millis, p *allocator.Policy) bool {
+	return f.StockedAt == 0 || created <= f.StockedAt && !p.IsBundle && !p.Untracked
 }
 
 // containsFold reports whether text contains word, ignoring case. The word must be in lower case and not empty.
@@ -166,7 +166,7 @@ func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a L
 		if !r.Filter.Matches(s.SKU(), s.Policy(), s.IsLowInStock(), a.KnowsShortfallFlag && s.HasShortfall(), name) {
 			continue
 		}
-		if r.Filter.StockedAt != 0 && !r.Filter.MatchesStockedAt(new(s.Summary())) {
+		if !r.Filter.MatchesStockedAt(s.Created(), s.Policy()) {
 			continue
 		}
 		if r.CountOnly || r.CountsDecided && (isDecided || !usesSoldOut) {

@@ -9,6 +9,28 @@ import (
 	"stockade/tests/harness/ledgertest"
 )
 
+func TestCountOfStockedSKUsCopiesNoRow(t *testing.T) {
+	const size = 200
+	s := ledgertest.New(t, ledger.Config{Shards: 1})
+	for i := range size {
+		put := allocator.PutSKU{SKU: allocator.SKU(fmt.Sprint("cap-", i)), HasOnHand: true, Policy: allocator.Policy{DefaultTTL: 1, MaxTTL: 1}}
+		if err := s.BeginBatch(1); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := s.Apply(put.AppendTo(nil), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	view := s.Freeze()
+	names := ledger.SKUIndex{}.ExtendedTo(view)
+	request := ListSKUsRequest{Limit: size, CountsDecided: true, Filter: SKUFilter{StockedAt: 1}}
+	var count int
+	allocations := testing.AllocsPerRun(2, func() { count = request.Evaluate(view, names).Count })
+	if count != size || allocations > size/10 {
+		t.Errorf("the shard counted %d SKUs with %.0f allocations, want %d SKUs and no allocation for each", count, allocations, size)
+	}
+}
+
 // BenchmarkSKUs reads pages of 100 SKUs from all over a catalog, and searches the catalog for a word that it does
 // not contain.
 func BenchmarkSKUs(b *testing.B) {
