@@ -10,7 +10,6 @@ import (
 	"stockade/allocator"
 	"stockade/router/api"
 	"stockade/router/plan"
-	"stockade/router/policy"
 	"stockade/shard/shardrpc"
 )
 
@@ -81,8 +80,7 @@ func (r *stockOps) FindDivergences(ctx context.Context, groups *plan.Groups) (fo
 		}
 		terms := make(map[string]plan.Terms, len(members))
 		for i := range members {
-			current := policy.FromStored(&members[i].Policy)
-			terms[string(members[i].SKU)] = plan.TermsOf(&current.PolicyRequest)
+			terms[string(members[i].SKU)] = plan.TermsOf(&members[i].Policy)
 		}
 		if divergence, diverges := groups.FindDivergence(group, terms, api.TimeOf(r.logTime())); diverges {
 			found = append(found, divergence)

@@ -23,9 +23,9 @@ type Terms struct {
 	drawSeconds int64
 }
 
-// TermsOf returns the terms of a policy.
-func TermsOf(p *api.PolicyRequest) Terms {
-	return Terms{p.LimitGroup, p.MaxPerBuyer, p.SaleStartsAt, p.DrawSeconds}
+// TermsOf returns the terms of a stored policy. It converts no other field, because a group can have many SKUs.
+func TermsOf(p *allocator.Policy) Terms {
+	return Terms{p.LimitGroup.String(), int64(p.MaxPerBuyer), api.Time(p.SaleStarts), int64(p.DrawLength / 1000)}
 }
 
 // termsOfState returns the terms of a SKU, which are zero if the SKU does not exist.
@@ -33,7 +33,8 @@ func termsOfState(s *State) Terms {
 	if s == nil {
 		return Terms{}
 	}
-	return TermsOf(&s.Settings.PolicyRequest)
+	p := &s.Settings
+	return Terms{p.LimitGroup, p.MaxPerBuyer, p.SaleStartsAt, p.DrawSeconds}
 }
 
 // comparisons lists the terms that must not diverge. The schedule does not matter once all SKUs are open to everyone.
@@ -163,7 +164,7 @@ func (g *Groups) NotCompared(group string) Divergence {
 // current terms of the group's SKUs. The warning names no other SKU, because the caller's token may be restricted to a prefix.
 func (g *Groups) FindDivergence(group string, members map[string]Terms, now api.Time) (d Divergence, found bool) {
 	changes := g.byGroup[group]
-	var all []Terms
+	all := make([]Terms, 0, len(changes)+len(members))
 	for _, change := range changes {
 		all = append(all, change.after)
 	}

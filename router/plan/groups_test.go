@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"stockade/router/api"
+	"stockade/router/policy"
 )
 
 func TestFindDivergence(t *testing.T) {
@@ -48,8 +49,16 @@ func TestFindDivergence(t *testing.T) {
 }
 
 func stateWith(t Terms) *State {
-	policy := api.PolicyRequest{LimitGroup: t.group, MaxPerBuyer: t.maxPerBuyer, SaleStartsAt: t.startsAt, DrawSeconds: t.drawSeconds}
-	return &State{Settings: api.PatchSKURequest{PolicyRequest: policy}}
+	request := api.PolicyRequest{LimitGroup: t.group, MaxPerBuyer: t.maxPerBuyer, SaleStartsAt: t.startsAt, DrawSeconds: t.drawSeconds}
+	return &State{Settings: api.PatchSKURequest{PolicyRequest: request}}
+}
+
+func TestStoredPolicyHasTheTermsOfItsSettings(t *testing.T) {
+	want := Terms{"shoe", 2, 2_000_000, 60}
+	state := stateWith(want)
+	if got := TermsOf(new(policy.ToStored(&state.Settings))); got != want || termsOfState(state) != want {
+		t.Errorf("the stored policy has the terms %+v and its settings have %+v, want %+v", got, termsOfState(state), want)
+	}
 }
 
 func TestSecondSpellings(t *testing.T) {

@@ -173,14 +173,19 @@ func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a L
 			a.Count++
 			continue
 		}
-		if len(a.SKUs) == shortListRows {
-			a.SKUs = slices.Grow(a.SKUs, r.Limit-len(a.SKUs))
-		}
-		row := s.Summary()
-		row.Name = name()
-		a.SKUs = append(a.SKUs, row)
+		a.SKUs = r.appendRow(a.SKUs, s)
 	}
 	return a
+}
+
+// appendRow adds a SKU to the rows of the response, which must be fewer than the request's limit.
+func (r *ListSKUsRequest) appendRow(rows []allocator.SKUSummary, s ledger.SKURow) []allocator.SKUSummary {
+	if len(rows) == shortListRows {
+		rows = slices.Grow(rows, r.Limit-len(rows))
+	}
+	row := s.Summary()
+	row.Name = productName(s.Metadata(), s.Policy().IsBundle)
+	return append(rows, row)
 }
 
 // shortListRows is the length at which a list gets room for a whole page. Rows are large, so growing a full page step by
@@ -210,9 +215,7 @@ func (r ListSKUsRequest) EvaluateLimitGroup(state *ledger.State) (a ListSKUsResp
 		if len(a.SKUs) >= r.Limit {
 			break
 		}
-		row := s.Summary()
-		row.Name = productName(s.Metadata(), s.Policy().IsBundle)
-		a.SKUs = append(a.SKUs, row)
+		a.SKUs = r.appendRow(a.SKUs, s)
 	}
 	return a
 }
