@@ -40,8 +40,9 @@ func (r *Router) planEndOfStop(stock *Stock) *plan.Plan {
 	return new(plan.For(r.StateOf(stock), change, plan.Facts{Now: api.TimeOf(r.logTime())}))
 }
 
-// listSKUsWithDraw returns the SKUs of one anchor shard whose draw had not ended when sales were stopped. The stop cannot have
-// interrupted any other draw.
+// listSKUsWithDraw returns the SKUs of one anchor shard whose draw has run during the stop, which cannot have interrupted any
+// other draw. It includes paused SKUs with a later draw, because an earlier attempt may have paused them before they were
+// rescheduled.
 func (r *Router) listSKUsWithDraw(ctx context.Context, shard allocator.ShardID, stoppedSince api.Time) (skus []allocator.SKU, err error) {
 	hasDraw := shardrpc.SKUFilter{RequiredFlags: shardrpc.FlagUnfinishedDraw, Now: allocator.Millis(stoppedSince)}
 	request := shardrpc.ListSKUsRequest{Shard: shard, Limit: shardrpc.MaxSKUsPerListOrLookup, Filter: hasDraw}
@@ -49,9 +50,13 @@ func (r *Router) listSKUsWithDraw(ctx context.Context, shard allocator.ShardID, 
 		pageCtx, cancel := r.withDeadlineTimer(ctx)
 		page, err := r.dispatcher.ListSKUs(pageCtx, request)
 		cancel()
+		now := allocator.Millis(r.logTime().UnixMilli())
 		for i := range page.SKUs {
-			request.After = page.SKUs[i].SKU
-			skus = append(skus, request.After)
+			row := &page.SKUs[i]
+			if row.Policy.SaleStarts <= now || row.Policy.Paused {
+				skus = append(skus, row.SKU)
+			}
+			request.After = row.SKU
 		}
 		if err != nil || len(page.SKUs) < request.Limit {
 			return skus, asUnavailable(err)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 )
 
@@ -74,6 +75,21 @@ func TestResumingAllSalesListsOnlyDraws(t *testing.T) {
 	})
 	if listed > 0 {
 		t.Errorf("resuming sales listed %d SKUs without a draw, want none", listed)
+	}
+}
+
+func TestResumingAllSalesReadsNoFutureDraw(t *testing.T) {
+	h := newCatalogHarness(t)
+	h.postBulk("", `{"prefix":"cap-","rules":{"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60}}`)
+	h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
+	var read int
+	h.shards.Mu.Lock()
+	h.shards.AlterBucketReport = func(*allocator.BucketReport) { read++ }
+	h.shards.Mu.Unlock()
+	h.do("GET", "/v1/cluster/resume-sales/check", "").wantStatus(http.StatusOK)
+	h.do("POST", "/v1/cluster/resume-sales", "").wantStatus(http.StatusOK)
+	if read > 0 {
+		t.Errorf("resuming sales read %d buckets of SKUs whose draw has not started, want none", read)
 	}
 }
 

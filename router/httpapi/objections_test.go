@@ -583,6 +583,21 @@ func TestResumingAllSalesNamesDrawsDespiteAnOutage(t *testing.T) {
 	})
 }
 
+func TestResumingAllSalesNamesADrawThatWasPausedAndRescheduled(t *testing.T) {
+	h := newDrawHarness(t)
+	h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
+	h.advanceTo(drawEnd + 1)
+	if _, err := h.router.PauseInterruptedDraws(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	h.do("PATCH", "/v1/skus/shoe-41", `{"sale_starts_at":"2999-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
+	var sales api.Sales
+	h.do("POST", "/v1/cluster/resume-sales", "").wantStatus(http.StatusOK).decode(&sales)
+	if want := []string{"shoe-41", "shoe-42"}; !slices.Equal(sales.PausedSKUs, want) {
+		t.Errorf("the resume named the paused SKUs %v, want %v", sales.PausedSKUs, want)
+	}
+}
+
 func TestImportRecognizesARestockByItsKey(t *testing.T) {
 	h := newHarness(t)
 	h.do("POST", "/v1/skus/mug/restock", `{"quantity":12}`, "Idempotency-Key: DN-30").wantStatus(http.StatusOK)
