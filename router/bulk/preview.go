@@ -180,7 +180,7 @@ func (p *Preview) planRound(ctx context.Context, skus []string) error {
 		return err
 	}
 	plans, err := p.Router.PlanChanges(ctx, items, p.now)
-	if err == nil && p.Action.Delete && p.keptBundles == nil {
+	if err == nil && p.keptBundles == nil && p.dependsOnBundles(plans) {
 		err = p.readKeptBundles(ctx)
 	}
 	if err != nil {
@@ -190,6 +190,14 @@ func (p *Preview) planRound(ctx context.Context, skus []string) error {
 		p.add(&plans[i])
 	}
 	return nil
+}
+
+// dependsOnBundles reports whether a deletion has findings that would differ if a bundle contained the SKU. Only a dry run
+// reports components as rejected, and the rejection of a plan takes precedence.
+func (p *Preview) dependsOnBundles(plans []plan.Plan) bool {
+	return p.Action.Delete && slices.ContainsFunc(plans, func(planned plan.Plan) bool {
+		return planned.DiscardedUnits > 0 || p.IsDryRun && planned.Rejection == nil
+	})
 }
 
 // readKeptBundles finds the components that a deletion leaves, because an unselected bundle contains them.

@@ -93,6 +93,21 @@ func TestResumingAllSalesReadsNoFutureDraw(t *testing.T) {
 	}
 }
 
+func TestDeletionListsBundlesOnlyIfTheyMatter(t *testing.T) {
+	h := newHarness(t)
+	h.do("PUT", "/v1/skus/kit", `{"components":[{"sku":"demo","quantity":1}]}`).wantStatus(http.StatusCreated)
+	wantLists := func(what, query string, want int) {
+		t.Helper()
+		if lists := h.countListedSKUs(func() { h.postBulk(query, `{"skus":["mug"],"delete":true}`) }); lists != want {
+			t.Errorf("%s listed the bundle %d times, want %d", what, lists, want)
+		}
+	}
+	wantLists("the dry run for a SKU on sale", "?dry_run=1", 0)
+	h.postBulk("", `{"skus":["mug"],"paused":true}`)
+	wantLists("the dry run for a paused SKU", "?dry_run=1", 1)
+	wantLists("the deletion", "", 2) // It orders the rounds, and then checks its only round.
+}
+
 // TestAllocationsOfRejectedSKUs compares previews that reject every SKU with similar ones that reject none.
 // It runs in virtual time, so that a slow machine adds no background work.
 func TestAllocationsOfRejectedSKUs(t *testing.T) { simtime.Test(t, testAllocationsOfRejectedSKUs) }
