@@ -99,33 +99,29 @@ func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU, stro
 		return nil, err
 	}
 	defer release()
-	exact := make(map[allocator.SKU]shardrpc.SKUReadResult, len(skus))
-	pending := skus
+	all := r.dispatcher.ReadLevels(ctx, skus, true, strong)
 	for pause := minRereadBackoff; ; pause = min(2*pause, maxRereadBackoff) {
 		var inexact []allocator.SKU
-		for i, cut := range r.dispatcher.ReadLevels(ctx, pending, true, strong) {
+		var positions []int // The index in skus of each inexact SKU.
+		for i, cut := range all {
 			if err := r.requireAllShards(cut); err != nil {
 				return nil, err
 			}
-			if cut.IsExact() {
-				exact[pending[i]] = cut
-			} else {
-				inexact = append(inexact, pending[i])
+			if !cut.IsExact() {
+				inexact = append(inexact, skus[i])
+				positions = append(positions, i)
 			}
 		}
 		if len(inexact) == 0 {
-			break
+			return all, nil
 		}
-		pending = inexact
-		if err := r.sleepBeforeReread(ctx, pending[0], pause); err != nil {
+		if err := r.sleepBeforeReread(ctx, inexact[0], pause); err != nil {
 			return nil, err
 		}
+		for i, cut := range r.dispatcher.ReadLevels(ctx, inexact, true, strong) {
+			all[positions[i]] = cut
+		}
 	}
-	all := make([]shardrpc.SKUReadResult, len(skus))
-	for i, sku := range skus {
-		all[i] = exact[sku]
-	}
-	return all, nil
 }
 
 // SKUDocuments returns the API representation of each listed SKU that exists. The available quantity of a bundle is

@@ -90,7 +90,11 @@ func ToStored(r *api.PatchSKURequest) allocator.Policy {
 func FromStored(p *allocator.Policy) (r api.PatchSKURequest) {
 	for i := range Fields {
 		f := &Fields[i]
-		value, stored := f.In(&r), reflect.ValueOf(f.stored(p)).Elem()
+		stored := reflect.ValueOf(f.stored(p)).Elem()
+		if stored.IsZero() && f.Kind != Choice { // Most fields are unset, and a preview converts the policy of every SKU.
+			continue
+		}
+		value := f.In(&r)
 		switch f.Kind {
 		case Seconds:
 			value.SetInt(stored.Int() / 1000)
