@@ -18,6 +18,22 @@ func TestPeekResults(t *testing.T) {
 	}
 }
 
+func TestPeekReservationInResult(t *testing.T) {
+	reservation := Reservation{
+		ID: ReservationID{Seq: 7}, Status: StatusConfirmed, Ended: 1 << 40, BuyerID: "ann", Reference: "cart-1",
+		Lines: []Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 2}},
+	}
+	replay := Result{Reservation: reservation, Replayed: true}.AppendTo(nil)
+	if !ResultIsReplay(replay) || ResultLineCount(replay) != 2 {
+		t.Errorf("got replay %v and %d lines, want true and 2", ResultIsReplay(replay), ResultLineCount(replay))
+	}
+	for _, other := range [][]byte{nil, Result{Code: CodeKeyReused}.AppendTo(nil)} {
+		if ResultIsReplay(other) || ResultLineCount(other) != 0 {
+			t.Errorf("%x has replay %v and %d lines, want false and 0", other, ResultIsReplay(other), ResultLineCount(other))
+		}
+	}
+}
+
 func TestEveryCommandKindHasAName(t *testing.T) {
 	seen := make(map[string]bool)
 	for i, factory := range commandFactories {

@@ -188,6 +188,16 @@ plant "an earlier SKU-wide shipment includes units added by an exchange" allocat
 plant "re-entry: a repeated run ships an order again" cmd/stockade/reentry/orders.go \
 	'IdempotencyKey: keyPrefix + o.ID + m.keySuffix' 'IdempotencyKey: ""' ./cmd/stockade/reentry 'TestSecondRunCompletesFirst$'
 
+# Groups of commands.
+plant "groups: a part of a response is lost" shard/transport/peernet/conn.go \
+	'm.call.(PartHandler).HandlePart(m.body)' '' ./shard/shardrpc 'TestResponseToGroupComesInParts$'
+plant "groups: a timeout ends a command that has its result" shard/shardrpc/dispatch_attempt.go \
+	'if !a.hasLeft[i].Swap(true) {' 'if !a.hasLeft[i].Swap(true) || i > 0 {' ./shard/shardrpc 'TestDispatcherOutcomesUnderFaults$'
+plant "groups: a sold-out rejection is shared with a different cart" shard/leader/prediction.go \
+	'slices.Equal(p.soldOut.lines, p.Lines())' '!slices.Equal(p.soldOut.lines, nil)' ./shard/leader 'TestSoldOutRejectionIsSharedOnlyByEqualRequests$'
+plant "groups: a retry gives its result to the first command" shard/shardrpc/proposal.go \
+	'p.Done(first+index, r)' 'p.Done(index, r)' ./tests/clustersim 'TestRandomFaults$'
+
 # Overload.
 plant "the write queue is not fair across SKUs" raftfsm/queue.go \
 	'% flowCount)' '% 1)' ./raftfsm '(TestHotSKUDoesNotDelayOthers|TestFlows)$'

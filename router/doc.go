@@ -12,8 +12,9 @@
 //   - The cluster: cluster.go, members.go and cluster_settings.go.
 //   - The event stream: events.go.
 //
-// All operations pass the admission control in admission.go. Every write to a shard becomes a proposal
-// (proposal.go).
+// All operations pass the admission control in admission.go. Every write to a shard is an item of a batch (batch.go), which for a
+// single request has one item (submit.go). The items for one shard share a proposal (group.go), and each then ends by
+// itself (pending_command.go).
 //
 // The router takes the request documents of package api without validating each field. The HTTP layer has done
 // that, and the shard does it again. The router returns the ledger's data in the types of package allocator, and

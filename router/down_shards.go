@@ -32,7 +32,7 @@ func (r *core) rejectViewIfShardDown(ctx context.Context, count int) error {
 
 // rejectIfComponentsUnreachable returns an *Unavailable if a search that may fail early cannot continue after a
 // rejection, because only an anchor shard that is down knows the components of the rejected bundle.
-func (p *proposal) rejectIfComponentsUnreachable(rejection *Rejection) error {
+func (p *pendingCommand) rejectIfComponentsUnreachable(rejection *Rejection) error {
 	r := p.router
 	lacksComponents := rejection.Code == allocator.CodeSKUHasComponents && !p.search.supply.Of(string(rejection.SKU)).IsBundle()
 	anchor := allocator.AnchorShard(rejection.SKU, r.anchorShardCount)

@@ -267,7 +267,7 @@ func (c *electingCluster) wrap(s *simShard, cfg *Config) {
 		if !c.elected.Load() {
 			return false
 		}
-		item.Done(raftfsm.Completion{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonNotLeader})
+		item.Complete(raftfsm.Completion{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonNotLeader})
 		return true
 	}
 }

@@ -338,7 +338,7 @@ func TestDistributionWaitsForDelivery(t *testing.T) {
 			if !stalled.Load() || allocator.CommandKind(it.Command) != allocator.KindTransferIn {
 				return false
 			}
-			it.Done(raftfsm.Completion{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonOverloaded})
+			it.Complete(raftfsm.Completion{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonOverloaded})
 			return true
 		}
 	}

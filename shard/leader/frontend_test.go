@@ -53,7 +53,7 @@ func TestUnknownStaysUnknownWhenLeadershipEnds(t *testing.T) {
 					t.Fatalf("got the response %+v while the command was in the log, want none yet", <-responses)
 				}
 				want := end(home, it)
-				it.Done(want)
+				it.Complete(want)
 				if got := <-responses; got.Outcome != want.Outcome || got.Reason != want.Reason {
 					t.Errorf("the response is %+v, want %+v", got, want)
 				}
@@ -82,7 +82,7 @@ func TestShortageAfterTermEndsIsNotApplied(t *testing.T) {
 		cancel()
 		synctest.Wait()
 		home.apply(newReserve(2, "hot", 1).AppendTo(nil))
-		it.Done(home.apply(it.Command))
+		it.Complete(home.apply(it.Command))
 		if r := <-response; r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonNotLeader {
 			t.Errorf("the request returned %+v, want not applied because the replica does not lead", r)
 		}

@@ -167,7 +167,7 @@ func TestUnitInTransitEndsRejections(t *testing.T) {
 			if !blocked.Load() || allocator.CommandKind(item.Command) != allocator.KindTransferIn {
 				return false
 			}
-			item.Done(raftfsm.Completion{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonOverloaded})
+			item.Complete(raftfsm.Completion{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonOverloaded})
 			return true
 		}
 	}

@@ -54,14 +54,14 @@ func lateOutcome(outcome checker.Outcome) string { return "late " + string(outco
 func (o *occurrences) check(t *testing.T, runs uint64) {
 	var want []string
 	if runs >= ciRuns {
-		want = append(want, "accepted cart", "reservations", "confirm", "cancel", "restock")
+		want = append(want, "accepted cart", "reservations", "confirm", "cancel", "restock", "confirmed item", "rejected item")
 		want = append(want, "request accepted before the upgrade", "retry after an opposite change",
 			"buyer-required", "lines-exceed-reservation", "reservation-canceled", "from-required")
 		// A run that sells out early tests little.
 		want = append(want, lateOutcome(checker.Reserved), lateOutcome(checker.InsufficientStock), lateOutcome(checker.Canceled))
 	}
 	if runs >= runsForAllKinds {
-		want = append(want, "effective pause", "write to a quorum", "join", "remove", "replace", "drain", "split", "upgrade")
+		want = append(want, "item that needs a retry", "effective pause", "write to a quorum", "join", "remove", "replace", "drain", "split", "upgrade")
 		want = append(want, "extend", "change", "exchange", "ship", "cancel-shipment", "return", "adjust", "count", "move",
 			"waitlist", "pause", "resume", "batch", "release", "bulk", "erase", "GET", "PUT", "PATCH", "DELETE")
 		for _, kind := range []checker.Kind{checker.Extend, checker.Change, checker.Ship, checker.Return, checker.Restock, checker.Adjust, checker.Count} {
