@@ -1,8 +1,10 @@
 // Tests the queues of the client in virtual time, with a stub for fetch. To run the tests: node queue.test.mjs
 import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { test } from 'node:test'
 import { setImmediate as settle } from 'node:timers/promises'
+import { compileFunction } from 'node:vm'
 
 /** @typedef {import('./stockade.cjs').Stockade} Stockade */
 /** @type {typeof import('./stockade.cjs').Stockade} */
@@ -623,14 +625,50 @@ test('no timer can end a stream while its consumer processes an event', async ({
   assert.equal(timers.size, 0, 'the number of timers')
 })
 
-test('the problems of a batch are decoded once, and their errors have stack traces', async (context) => {
+test('the problems of a batch are decoded once', async (context) => {
   const { batch, calls } = await new Runtime(context).startBatch(1_000)
   const parse = context.mock.method(JSON, 'parse')
   batch.respond({ results: calls.map(() => ({ status: 409, problem: soldOut })) })
   const errors = await Promise.all(calls.map((call) => call.catch((error) => error)))
   assert.equal(parse.mock.callCount(), 1, 'the number of parsed documents')
   assert.deepEqual(errors.map(({ problem }) => problem), [soldOut, soldOut])
-  assert.match(errors[0].stack, /\n +at /)
+})
+
+const stackFrame = /\n +at /
+
+test('only a rejection has no stack frames', async (context) => {
+  const { batch, calls } = await new Runtime(context).startBatch(1_000)
+  const limit = Error.stackTraceLimit
+  const forbidden = { status: 403, code: 'forbidden', kind: 'invalid', detail: 'a test' }
+  batch.respond({ results: [soldOut, forbidden].map((problem) => ({ status: problem.status, problem })) })
+  const [rejected, invalid] = await Promise.all(calls.map((call) => call.catch((error) => error)))
+  assert.ok(rejected instanceof Error, 'the rejection is not an Error')
+  assert.match(rejected.stack, /insufficient-stock: a test/)
+  assert.equal(stackFrame.test(rejected.stack), 'Bun' in globalThis, 'whether the rejection has frames')
+  assert.match(invalid.stack, stackFrame)
+  assert.equal(Error.stackTraceLimit, limit, 'the limit for other errors')
+})
+
+/**
+ * Loads the client in strict mode, as a bundler does, and replaces some of its globals.
+ *
+ * @type {(globals: Record<string, unknown>) => typeof import('./stockade.cjs')}
+ */
+function loadBundledClient(globals) {
+  const source = readFileSync(new URL('./stockade.cjs', import.meta.url), 'utf8')
+  const module = { exports: {} }
+  compileFunction(`'use strict'; ${source}`, ['module', ...Object.keys(globals)])(module, ...Object.values(globals))
+  return module.exports
+}
+
+test('a call is rejected as usual if Error is frozen', async () => {
+  const { Stockade } = loadBundledClient({
+    Error: Object.freeze(class extends Error {
+      static stackTraceLimit = 10
+    }),
+    fetch: async () => Response.json(soldOut, { status: 409 }),
+  })
+  await assert.rejects(new Stockade('stockade.invalid').reserve({ sku: 'demo' }), { kind: 'rejected', problem: soldOut, stack: stackFrame })
 })
 
 test('a client returns to its starting address only after a check, for which no call waits', async (context) => {
