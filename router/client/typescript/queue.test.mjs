@@ -1,5 +1,6 @@
 // Tests the queues of the client in virtual time, with a stub for fetch. To run the tests: node queue.test.mjs
 import assert from 'node:assert/strict'
+import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { test } from 'node:test'
@@ -316,6 +317,24 @@ test('callers in a closed loop fill their batches', async (context) => {
     await runtime.respond(requests, { results: Array(callers).fill({ status: 200, reservation }) })
   }
   await Promise.all(loops)
+})
+
+test('the successful and the rejected callers of a batch share their next batch', async (context) => {
+  const runtime = new Runtime(context)
+  const client = await batchingClient(runtime)
+  const results = [{ status: 409, problem: soldOut }, { status: 201, reservation }]
+  const reserveTwice = async () => {
+    try {
+      await client.reserve({ sku: 'demo', quantity: 1 })
+    } catch (error) {
+      assert.equal(error.kind, 'rejected')
+    }
+    await client.reserve({ sku: 'demo', quantity: 1 })
+  }
+  for (let count = 0; count < 4; count++) void reserveTwice()
+  await settle()
+  await runtime.respond(runtime.take('/batch'), { results: [...results, ...results] })
+  assert.deepEqual(runtime.requests.map((request) => bodyOf(request).reservations?.length ?? 1), [4], 'the sizes of the next requests')
 })
 
 test('a crowd for tokens and the waitlist delays neither a read nor a confirmation', async (context) => {
@@ -669,6 +688,17 @@ test('a call is rejected as usual if Error is frozen', async () => {
     fetch: async () => Response.json(soldOut, { status: 409 }),
   })
   await assert.rejects(new Stockade('stockade.invalid').reserve({ sku: 'demo' }), { kind: 'rejected', problem: soldOut, stack: stackFrame })
+})
+
+test('the runtime reports a rejected call that has no handler', () => {
+  const script = `
+    globalThis.fetch = async () => Response.json(${JSON.stringify(soldOut)}, { status: 409 })
+    import('${new URL('./stockade.cjs', import.meta.url)}').then(({ Stockade }) => {
+      new Stockade('stockade.invalid').reserve({ sku: 'demo' })
+    })`
+  const { status, stderr } = spawnSync(process.execPath, ['Deno' in globalThis ? 'eval' : '--eval', script], { encoding: 'utf8' })
+  assert.match(stderr, /insufficient-stock: a test/)
+  assert.equal(status, 1, 'the exit code')
 })
 
 test('a client returns to its starting address only after a check, for which no call waits', async (context) => {
