@@ -690,6 +690,28 @@ test('a call is rejected as usual if Error is frozen', async () => {
   await assert.rejects(new Stockade('stockade.invalid').reserve({ sku: 'demo' }), { kind: 'rejected', problem: soldOut, stack: stackFrame })
 })
 
+test('loading the client requests no random values, which edge runtimes forbid', ({ mock }) => {
+  const getRandomValues = mock.fn((/** @type {Uint8Array} */ bytes) => crypto.getRandomValues(bytes))
+  const { Stockade, newKey } = loadBundledClient({ crypto: { getRandomValues } })
+  new Stockade('stockade.invalid')
+  assert.equal(getRandomValues.mock.callCount(), 0, 'the number of requests before the first key')
+  newKey()
+  assert.equal(getRandomValues.mock.callCount(), 1, 'the number of requests after the first key')
+})
+
+test('keys are distinct UUIDs of version 7, also within a millisecond', ({ mock }) => {
+  const { newKey } = loadBundledClient({})
+  for (const [time, prefix] of [[0x0123456789ab, '01234567-89ab'], [0xf, '00000000-000f']]) {
+    const now = mock.method(Date, 'now', () => time)
+    const keys = Array.from({ length: 3_000 }, newKey) // They need several pools of random bytes.
+    now.mock.restore()
+    for (const key of keys) assert.match(key, new RegExp(`^${prefix}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`))
+    assert.equal(new Set(keys).size, keys.length, 'the number of distinct keys')
+    const digitsByPosition = Array.from(keys[0], (_, position) => new Set(keys.map((key) => key[position])).size)
+    assert.equal(digitsByPosition.reduce((bits, digits) => bits + Math.log2(digits), 0), 74, 'the number of random bits')
+  }
+})
+
 test('the runtime reports a rejected call that has no handler', () => {
   const script = `
     globalThis.fetch = async () => Response.json(${JSON.stringify(soldOut)}, { status: 409 })
