@@ -177,6 +177,19 @@ for (const [name, [call, message]] of Object.entries(rejected)) {
   })
 }
 
+test('a method does not throw an error of its arguments, but rejects its promise', async () => {
+  const error = new Error('a test')
+  const options = {
+    get sku() {
+      throw error
+    },
+  }
+  const client = new Stockade('stockade.invalid')
+  for (const call of [client.reserve(options), client.reserveBatch(options), client.events(options).next()]) {
+    await assert.rejects(call, error)
+  }
+})
+
 test('a search generates no key, although it can filter by one', async ({ mock }) => {
   const fetch = mock.method(globalThis, 'fetch', async () => Response.json({}, { status: 400 }))
   await assert.rejects(new Stockade('stockade.invalid').findReservations({ buyer: 'ann' }))
