@@ -690,6 +690,16 @@ test('a call is rejected as usual if Error is frozen', async () => {
   await assert.rejects(new Stockade('stockade.invalid').reserve({ sku: 'demo' }), { kind: 'rejected', problem: soldOut, stack: stackFrame })
 })
 
+test('a character can span the parts of a response', async ({ mock }) => {
+  const body = { ...reservation, reference: 'größe-€-🎁' }
+  const start = (/** @type {ReadableStreamDefaultController} */ controller) => {
+    for (const byte of new TextEncoder().encode(JSON.stringify(body))) controller.enqueue(Uint8Array.of(byte))
+    controller.close()
+  }
+  mock.method(globalThis, 'fetch', async () => new Response(new ReadableStream({ start })))
+  assert.deepEqual(await new Stockade('stockade.invalid').cancel('r-1'), body)
+})
+
 test('loading the client requests no random values, which edge runtimes forbid', ({ mock }) => {
   const getRandomValues = mock.fn((/** @type {Uint8Array} */ bytes) => crypto.getRandomValues(bytes))
   const { Stockade, newKey } = loadBundledClient({ crypto: { getRandomValues } })
