@@ -281,15 +281,36 @@ test('stuck connections do not block confirmations while reads get responses', a
   assert.equal(runtime.take('/confirm').length, 9)
 })
 
-test('at most 512 reservations are in flight', async (context) => {
+test('at most 512 reservations are in flight, and a late batch counts as at most 256', async (context) => {
   const runtime = new Runtime(context)
-  const client = new Stockade('stockade.invalid')
+  const client = await batchingClient(runtime)
+  const sizes = () => runtime.requests.map((request) => bodyOf(request).reservations.length)
   for (let count = 0; count < 2_000; count++) void client.reserve({ sku: 'demo', quantity: 1 })
   await settle()
-  await runtime.respond(runtime.requests.splice(0, 1), reservation, 201) // The first response enables batching.
+  await runtime.pass(80)
+  assert.deepEqual(sizes(), [512], 'the batches after 80 ms')
   await runtime.pass(1_000)
-  const sizes = runtime.requests.map(({ init }) => JSON.parse(`${init.body}`).reservations?.length ?? 1)
-  assert.deepEqual(sizes, [1, 256, 255])
+  assert.deepEqual(sizes(), [512, 256], 'the batches without any response')
+  await runtime.respond(runtime.requests.splice(1), { results: Array(256).fill({ status: 201, reservation }) })
+  assert.deepEqual(sizes(), [512, 256], 'the batches after the second one has ended')
+  await runtime.respond(runtime.requests.splice(0, 1), { results: Array(512).fill({ status: 201, reservation }) })
+  assert.deepEqual(sizes(), [256, 256], 'the batches after the late response')
+})
+
+test('a full batch of the largest items fits into a request', async (context) => {
+  const runtime = new Runtime(context)
+  const client = await batchingClient(runtime)
+  const maxItemBytes = 7 * 1024
+  const change = (/** @type {number} */ bytes) => {
+    const reference = 'x'.repeat(bytes - JSON.stringify({ id: 'r-1', reference: '' }).length)
+    return client.change({ id: 'r-1', reference, key: '\\'.repeat(128), if_match: `"${'9'.repeat(15)}"` })
+  }
+  void change(maxItemBytes + 1)
+  for (let count = 0; count < 512; count++) void change(maxItemBytes)
+  await settle()
+  const [batch] = runtime.take('/batch')
+  assert.deepEqual([bodyOf(batch).actions.length, runtime.requests.length], [512, 1], 'the numbers of batched and single calls')
+  assert.ok(batch.init.body.length <= 4 * 1024 * 1024, `the batch has ${batch.init.body.length} bytes, want at most 4 MiB`)
 })
 
 test('callers in a closed loop fill their batches', async (context) => {
