@@ -3,7 +3,8 @@ package allocator
 // Class says how urgent a request or a command is under overload. Every queue and limit orders its work by this one
 // type, so that no layer prefers what another one rejects. router/OVERLOAD.md describes the limits.
 //
-// A class is never stored or sent between nodes. The zero value is not a class.
+// A class is never stored or sent between nodes. However, a node rejects a group of commands with different classes, so moving a
+// command to another class requires a new format. The zero value is not a class.
 type Class uint8
 
 const (

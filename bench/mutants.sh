@@ -235,7 +235,7 @@ plant "tools: a bulk change ignores the time of a pickup" router/bulk/action.go 
 plant "tools: an undo reverts a movement that a count has included" router/bulk/opposite_movement.go \
 	'min(cmp.Or(happenedAt, appliedAt), appliedAt)' 'cmp.Or(appliedAt, happenedAt)' "${shelf[@]}"
 plant "tools: an import ignores the column happened_at" router/imports/restock.go \
-	'cmp.Or(row.HappenedAt, im.DefaultHappenedAt)' 'cmp.Or(im.DefaultHappenedAt)' "${shelf[@]}"
+	'if row.HappenedAt == 0 ||' 'if row.HappenedAt >= 0 ||' "${shelf[@]}"
 plant "tools: an import's preview accepts a count in the future" router/imports/count.go \
 	'im.validateTime(router.ValidatePastTime, "/counted_at", count.CountedAt)' 'im.validateTime(router.ValidatePastTime, "/counted_at", 0)' "${shelf[@]}"
 plant "tools: the command line does not send the time of a bulk change" cmd/stockade/commands/skucmd/bulk.go \

@@ -27,7 +27,7 @@ func (r *core) broadcast(ctx context.Context, cmd allocator.Command, propose pro
 	}
 	inactiveCtx, cancel := context.WithTimeout(ctx, inactiveShardWait(ctx))
 	defer cancel()
-	outcomes := make([]BatchOutcome, r.shardCount)
+	outcomes := make([]Outcome, r.shardCount)
 	_ = InParallel(recipients, recipients, func(shard int) error {
 		shardCtx := ctx
 		if shard >= active {
@@ -56,7 +56,7 @@ func inactiveShardWait(ctx context.Context) time.Duration {
 }
 
 // mayBeApplied reports whether a command has succeeded or has an unknown outcome.
-func mayBeApplied(outcome BatchOutcome) bool {
+func mayBeApplied(outcome Outcome) bool {
 	_, unknown := errors.AsType[*UnknownOutcome](outcome.Err)
 	return outcome.Err == nil || unknown
 }

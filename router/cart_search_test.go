@@ -95,9 +95,9 @@ func TestAnyOfWaitsOnAllCandidates(t *testing.T) {
 			waiting <- struct{}{}
 			return fakeshards.HoldProposal
 		})
-		req, answer := cartRequest("k", anyOf(1, "a", "nowhere", "b")), make(chan BatchOutcome, 1)
+		req, answer := cartRequest("k", anyOf(1, "a", "nowhere", "b")), make(chan Outcome, 1)
 		req.WaitMS = 20_000
-		r.ReserveAsync(t.Context(), &req, func(res allocator.Result, err error) { answer <- BatchOutcome{res, err} })
+		r.ReserveAsync(t.Context(), &req, func(res allocator.Result, err error) { answer <- Outcome{res, err} })
 		<-waiting
 		<-waiting
 		if delivered != "" {

@@ -12,7 +12,7 @@
 //   - The cluster: cluster.go, members.go and cluster_settings.go.
 //   - The event stream: events.go.
 //
-// All operations pass the admission control in admission.go. Every write to a shard is an item of a batch (batch.go), which for a
+// All operations pass the admission control in admission.go. Every write request is an item of a batch (batch.go), which for a
 // single request has one item (submit.go). The items for one shard share a proposal (group.go), and each then ends by
 // itself (pending_command.go).
 //

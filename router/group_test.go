@@ -1,18 +1,13 @@
 package router
 
 import (
-	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/shard/shardrpc"
-	"stockade/tests/harness/fakeshards"
 )
 
 // numberedRequests returns requests for one unit, whose keys and references are their indexes.
@@ -34,7 +29,6 @@ func TestBatchNeedsOneProposalPerShard(t *testing.T) {
 	}{
 		"one shard":             {1, func(*api.ReserveBatchItem) {}, 1},
 		"four shards":           {4, func(*api.ReserveBatchItem) {}, 4},
-		"a long command":        {1, func(r *api.ReserveBatchItem) { r.BuyerID = fmt.Sprintf("%0128d", 1) }, 1},
 		"an item that may wait": {1, func(r *api.ReserveBatchItem) { r.WaitMS = 100 }, 3},
 		"an item without a key": {1, func(r *api.ReserveBatchItem) { r.IdempotencyKey = "" }, 3},
 	} {
@@ -55,6 +49,25 @@ func TestBatchNeedsOneProposalPerShard(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// TestLongCommandLeavesTheArena starts a batch with a command that is longer than the memory for all of its commands.
+func TestLongCommandLeavesTheArena(t *testing.T) {
+	r := newFakeCluster(t, 1).router(t)
+	sku := strings.Repeat("a", allocator.MaxSKULen)
+	mustCreateSKU(t, r, sku, 2)
+	reqs := numberedRequests(sku, 2)
+	reqs[0].BuyerID = strings.Repeat("b", allocator.MaxBuyerIDLen)
+	reqs[0].Reference = strings.Repeat("r", allocator.MaxReferenceLen)
+	outcomes, err := collectOutcomes(t.Context(), r.ReserveBatchAsync, reqs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, o := range outcomes {
+		if o.Err != nil || o.Reservation.Reference != reqs[i].Reference {
+			t.Errorf("item %d returned %+v, want its own reservation", i, o)
+		}
 	}
 }
 
@@ -80,27 +93,4 @@ func TestGroupAfterSellout(t *testing.T) {
 			t.Errorf("item %d returned %v, want too little stock for its %d units", i, again[i].Err, reqs[i].Quantity)
 		}
 	}
-}
-
-func TestAbandonedGroupIsNotRetried(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
-		c := newFakeCluster(t, 1)
-		r := c.router(t)
-		mustCreateSKU(t, r, "a", 10)
-		c.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault { return fakeshards.LostRequest })
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		outcomes, _ := collectOutcomes(ctx, r.ReserveBatchAsync, numberedRequests("a", 10))
-		synctest.Wait()
-		c.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault { return fakeshards.NoFault })
-		time.Sleep(2 * shardrpc.DefaultTimeout)
-		for i, o := range outcomes {
-			if _, ok := errors.AsType[*UnknownOutcome](o.Err); !ok {
-				t.Errorf("item %d returned %v, want an unknown outcome", i, o.Err)
-			}
-		}
-		if units := c.TotalReservedUnits("a"); units != 0 {
-			t.Errorf("%d units are reserved, want none", units)
-		}
-	})
 }

@@ -72,8 +72,8 @@ func (p *pendingCommand) errorOf(resp shardrpc.Response) error {
 	switch {
 	case resp.Outcome == shardrpc.Applied && code == allocator.CodeOK:
 		return nil
-	case code == allocator.CodeInsufficientStock && p.search == nil:
-		return p.sharedErrorOf(resp)
+	case code == allocator.CodeInsufficientStock && p.canShareError(resp.Result):
+		return p.group.sharedErrorOf(resp)
 	}
 	_, err := decodeResponse(resp)
 	if code == allocator.CodeKeyReused {
@@ -89,6 +89,12 @@ func (p *pendingCommand) errorOf(resp shardrpc.Response) error {
 		}
 	}
 	return err
+}
+
+// canShareError reports whether other commands of the group may have the same error. A cart search adds its own details. A result
+// with a reservation can be too large to keep until the batch ends.
+func (p *pendingCommand) canShareError(result []byte) bool {
+	return len(p.group.members) > 1 && p.search == nil && allocator.ResultLineCount(result) == 0
 }
 
 // completeWithSaleWindow completes a request whose sale is not open. It is a separate function, so that the outcomes of

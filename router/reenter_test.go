@@ -12,7 +12,7 @@ func TestAdmissionWeighsReenteredOrders(t *testing.T) {
 	r := c.router(t)
 	c.InjectFaults(fakeshards.AlwaysFault(fakeshards.HoldProposal))
 	orders := []api.ReenterOrder{{IdempotencyKey: "order", Lines: numberedLines("sku-", 100)}}
-	collector := &outcomeCollector{outcomes: make([]BatchOutcome, len(orders)), finished: make(chan error, 1)}
+	collector := &outcomeCollector{outcomes: make([]Outcome, len(orders)), finished: make(chan error, 1)}
 	r.ReenterOrdersAsync(t.Context(), orders, collector)
 	if got := r.inFlight.Load(); got != 100 {
 		t.Errorf("an order with 100 lines holds %d permits, want 100", got)

@@ -40,9 +40,9 @@ func (r *Router) planEndOfStop(stock *Stock) *plan.Plan {
 	return new(plan.For(r.StateOf(stock), change, plan.Facts{Now: api.TimeOf(r.logTime())}))
 }
 
-// listSKUsWithDraw returns the SKUs of one anchor shard whose draw has run during the stop, which cannot have interrupted any
-// other draw. It includes paused SKUs with a later draw, because an earlier attempt may have paused them before they were
-// rescheduled.
+// listSKUsWithDraw returns the SKUs of one anchor shard whose draw has run during the stop. The stop cannot have interrupted any
+// other draw. The list includes paused SKUs with a later draw, because an earlier attempt may have paused them before they
+// were rescheduled.
 func (r *Router) listSKUsWithDraw(ctx context.Context, shard allocator.ShardID, stoppedSince api.Time) (skus []allocator.SKU, err error) {
 	hasDraw := shardrpc.SKUFilter{RequiredFlags: shardrpc.FlagUnfinishedDraw, Now: allocator.Millis(stoppedSince)}
 	request := shardrpc.ListSKUsRequest{Shard: shard, Limit: shardrpc.MaxSKUsPerListOrLookup, Filter: hasDraw}

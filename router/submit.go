@@ -32,8 +32,8 @@ func (r *core) submit(ctx context.Context, p *pendingCommand, lines int, done fu
 
 // submitAndWait is like submit, but waits for the result. It returns an unknown outcome at once if ctx is canceled.
 func (r *core) submitAndWait(ctx context.Context, p *pendingCommand, lines int) (allocator.Result, error) {
-	ended := make(chan BatchOutcome, 1)
-	pending := r.submit(ctx, p, lines, func(res allocator.Result, err error) { ended <- BatchOutcome{res, err} })
+	ended := make(chan Outcome, 1)
+	pending := r.submit(ctx, p, lines, func(res allocator.Result, err error) { ended <- Outcome{res, err} })
 	stop := context.AfterFunc(ctx, func() { pending.AbandonIfCanceled(ctx) })
 	defer stop()
 	outcome := <-ended

@@ -65,7 +65,7 @@ func TestWaitAndDeadline(t *testing.T) {
 				var err error
 				if batch {
 					// Items of a batch have separate waits.
-					var out []BatchOutcome
+					var out []Outcome
 					out, err = collectOutcomes(ctx, r.ReserveBatchAsync, []api.ReserveBatchItem{waitingRequest(MaxWait, "other"), waitingRequest(row.wait, "k")})
 					err = errors.Join(err, out[1].Err)
 				} else {
@@ -293,7 +293,7 @@ func TestAbandonedBatchKeepsResults(t *testing.T) {
 		mustCreateSKU(t, r, "a", 10)
 		startWaitingRequests(t.Context(), t, c, r)
 		ctx, leave := context.WithCancel(t.Context())
-		got := make(chan []BatchOutcome, 1)
+		got := make(chan []Outcome, 1)
 		go func() {
 			out, _ := collectOutcomes(ctx, r.ReserveBatchAsync, []api.ReserveBatchItem{singleRequest("a", 1, "now"), waitingRequest(MaxWait, "later")})
 			got <- out
@@ -312,22 +312,25 @@ func TestAbandonedBatchKeepsResults(t *testing.T) {
 // TestAbandonedBatchIsNotRetried checks that no attempt follows a disconnect, because another router may have
 // reported to the client that nothing was applied.
 func TestAbandonedBatchIsNotRetried(t *testing.T) {
+	const items = 10
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 1)
 		r := c.router(t)
-		mustCreateSKU(t, r, "a", 10)
+		mustCreateSKU(t, r, "a", items)
 		c.InjectFaults(fakeshards.AlwaysFault(fakeshards.LostRequest))
 		ctx, leave := context.WithCancel(t.Context())
-		got := make(chan []BatchOutcome, 1)
+		got := make(chan []Outcome, 1)
 		go func() {
-			out, _ := collectOutcomes(ctx, r.ReserveBatchAsync, []api.ReserveBatchItem{singleRequest("a", 1, "k")})
+			out, _ := collectOutcomes(ctx, r.ReserveBatchAsync, numberedRequests("a", items))
 			got <- out
 		}()
 		<-time.After(300 * time.Millisecond)
 		leave()
-		var unknown *UnknownOutcome
-		if out := <-got; !errors.As(out[0].Err, &unknown) {
-			t.Errorf("the abandoned item returned %v, want an *UnknownOutcome", out[0].Err)
+		out := <-got
+		for i := range items {
+			if _, ok := errors.AsType[*UnknownOutcome](out[i].Err); !ok {
+				t.Errorf("the abandoned item %d returned %v, want an *UnknownOutcome", i, out[i].Err)
+			}
 		}
 		before := c.AppliedCommandCount()
 		c.InjectFaults(fakeshards.AlwaysFault(fakeshards.NoFault))

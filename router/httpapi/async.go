@@ -23,7 +23,7 @@ type asyncResponse struct {
 
 	// onReservationResult is the router's callback for the result of an operation on a reservation.
 	onReservationResult func(allocator.Result, error)
-	outcome             router.BatchOutcome   // outcome holds the arguments of onReservationResult.
+	outcome             router.Outcome        // outcome holds the arguments of onReservationResult.
 	inFlight            router.PendingRequest // inFlight must be abandoned if the client disconnects.
 
 	// onAvailability is the router's callback for the result of an availability read.
@@ -37,7 +37,7 @@ func (c *call) initAsyncCallbacks() {
 	c.runLoopResponder = func() { c.runHandlerOrResponder(c.loopResponder) }
 	respond := c.writeReservationOutcome
 	c.onReservationResult = func(res allocator.Result, err error) {
-		c.outcome = router.BatchOutcome{Result: res, Err: err}
+		c.outcome = router.Outcome{Result: res, Err: err}
 		c.scheduleResponder(respond)
 	}
 	respondWithAvailability := c.writeAvailability

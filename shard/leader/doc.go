@@ -2,6 +2,7 @@
 //
 // Every replica has a Frontend, through which proposals enter the shard. While the replica leads, the Frontend:
 //
+//   - splits a proposal into its commands, and submits them together (proposal.go);
 //   - gives concurrent attempts of one reservation the same response (frontend.go);
 //   - rejects or queues a reservation without a log entry if its outcome is already clear (admission.go);
 //   - rejects requests whose sale is not open, also without a log entry (closed_sale.go);

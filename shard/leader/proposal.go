@@ -9,7 +9,8 @@ import (
 
 // This file splits a proposal into its commands. The rest of the package handles one command at a time.
 
-// proposedCommand is one command of a proposal.
+// proposedCommand is one command of a proposal. It shares the proposal with the other commands, so use it only to read the
+// deadlines and options.
 type proposedCommand struct {
 	*shardrpc.Proposal
 	Command []byte
@@ -43,9 +44,9 @@ func (f *Frontend) Propose(p *shardrpc.Proposal) {
 		if term != nil && allocator.CommandKind(command) == allocator.KindTransferIn {
 			item.BatchWith = term.puller.itemsServedByTransfer(command) // Sell the incoming units in the same log entry.
 		}
-		if items == nil {
-			items = make([]raftfsm.Item, 0, len(commands)-i)
-			item.Done = withTracing(p.Span, done) // In a trace, the first item stands for all of them.
+		if len(items) == 0 {
+			items = make([]raftfsm.Item, 0, len(commands)-i) // A group of rejections needs no items.
+			item.Done = withTracing(p.Span, done)            // In a trace, the first item stands for all of them.
 		}
 		items = append(items, item)
 	}

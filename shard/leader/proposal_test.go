@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/shard/leader/waitqueue"
 	"stockade/shard/shardrpc"
 )
 
@@ -99,9 +100,44 @@ func TestSoldOutRejectionIsSharedOnlyByEqualRequests(t *testing.T) {
 			if fmt.Sprint(got) != want {
 				t.Errorf("with %d shards, the results are %v, want %s", shards, got, want)
 			}
-
-			home.apply((&allocator.Restock{Key: allocator.Key{9}, SKU: sku, Quantity: 1}).AppendTo(nil))
-			home.expectCode(t, newReserve(7, sku, 1), allocator.CodeOK)
 		})
+	}
+}
+
+// TestSoldOutProofEndsWithItsGroup restocks another shard, so that the state of the rejecting shard does not change.
+func TestSoldOutProofEndsWithItsGroup(t *testing.T) {
+	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
+		home := c.shards[0]
+		sku := skuAnchoredAt(1, 2, "cup")
+		c.placeUnits(sku, 1, 0)
+		time.Sleep(time.Second)
+		for key := range 3 {
+			home.expectCode(t, newReserve(key, sku, 1), allocator.CodeInsufficientStock)
+		}
+		c.shards[1].apply((&allocator.Restock{Key: allocator.Key{9}, SKU: sku, Quantity: 1}).AppendTo(nil))
+		time.Sleep(2 * waitqueue.MaxViewAgeToReject)
+		home.expectCode(t, newReserve(3, sku, 1), allocator.CodeOK)
+	})
+}
+
+func TestSoldOutProofNeedsTheSameStateAndNoBundle(t *testing.T) {
+	plain, bundle := newReserve(1, "mug", 1), newBundleReserve(2)
+	for name, tc := range map[string]struct {
+		first, second *allocator.Reserve
+		appliedSince  uint64
+		want          bool
+	}{
+		"an equal request":       {plain, plain, 0, true},
+		"an applied command":     {plain, plain, 1, false},
+		"a bundle in the first":  {bundle, plain, 0, false},
+		"a bundle in the second": {plain, bundle, 0, false},
+	} {
+		var p predictor
+		p.DecodeReserve(tc.first.AppendTo(nil))
+		p.rememberSoldOut(&prediction{appliedCommands: 5}, shardrpc.Response{})
+		p.DecodeReserve(tc.second.AppendTo(nil))
+		if got := p.repeatsSoldOut(&prediction{appliedCommands: 5 + tc.appliedSince}); got != tc.want {
+			t.Errorf("with %s, repeatsSoldOut returned %t, want %t", name, got, tc.want)
+		}
 	}
 }

@@ -47,7 +47,7 @@ func attemptDeadline(now, deadline time.Time) time.Time {
 }
 
 // handleResponse processes the response to one command. A response that comes after the deadline, or that a faulty node
-// repeats, still counts and informs the directory.
+// repeats, is still counted in the metrics, and updates the directory.
 func (a *attempt) handleResponse(index int, r Response) {
 	d, shard := a.pending.d, a.pending.p.Shard
 	if r.Reason != ReasonStockUnreachable && r.Reason != ReasonHomeShardChanged {

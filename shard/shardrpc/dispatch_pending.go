@@ -2,7 +2,7 @@ package shardrpc
 
 import "time"
 
-// pendingProposal is a proposal in flight, together with the lessons of its earlier attempts. Each step gets its own copy, so
+// pendingProposal is a proposal in flight, together with the outcomes of its earlier attempts. Each step gets its own copy, so
 // it needs no lock.
 type pendingProposal struct {
 	d            *Dispatcher

@@ -73,6 +73,9 @@ func (b *batcher) sendUntilDecided(path, list string, items []jsonObject, identi
 		for i, result := range answer.Results {
 			got, earlier := result.Reservation, reservations[i]
 			if got == nil {
+				if earlier != nil && !needsRetry(result) {
+					b.t.Errorf("the item %v was rejected with %+v after it got %+v, want a replay", items[i], result.Problem, earlier)
+				}
 				continue
 			}
 			if name := items[i][identifyingField]; name != got.ID && name != got.Reference || earlier != nil && earlier.ID != got.ID {

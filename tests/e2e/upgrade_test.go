@@ -198,7 +198,7 @@ func leadEvenShards(t *testing.T, node *proctest.Process) {
 
 // check runs every step of every scenario, and checks that:
 //   - all processes replay their earlier responses
-//   - all processes reject requests for more units than there are
+//   - all processes reject requests for more units than there are, also in batches
 //   - no request fails for lack of the next format
 //   - all processes report the same events
 //   - sales can be stopped and resumed
@@ -208,6 +208,7 @@ func (u *upgradeRun) check() {
 	u.t.Helper()
 	u.shop.orderAndReplay()
 	u.shop.expectOutOfStock()
+	u.shop.expectOutOfStockInBatches()
 	if u.format < format.RequiredBuyers {
 		u.shop.expectRulesOfFormat11()
 	}
@@ -345,6 +346,26 @@ func (s *replayShop) expectOutOfStock() {
 	for i := range 12 {
 		key := fmt.Sprintf("too-many-%d-%d", len(s.soldIDs), i)
 		s.sendWithRetries(s.processes[i%len(s.processes)], http.StatusConflict, "/v1/reservations", key, request)
+	}
+}
+
+// expectOutOfStockInBatches does the same with one batch for each process. A leader of the previous release would close the
+// connection if it got the items as a group.
+func (s *replayShop) expectOutOfStockInBatches() {
+	s.t.Helper()
+	var items []api.ReserveBatchItem
+	for i := range 12 {
+		key := fmt.Sprintf("too-many-in-batch-%d-%d", len(s.soldIDs), i)
+		items = append(items, api.ReserveBatchItem{IdempotencyKey: key, ReserveRequest: api.ReserveRequest{SKU: scarceSKU, Quantity: 2}})
+	}
+	for _, p := range s.processes {
+		await.Eventually(s.t, p.ID+" rejects all items of a batch", func() error {
+			resp := s.sendWithRetries(p, http.StatusOK, "/v1/reservations/batch", "", map[string]any{"reservations": items})
+			if bytes.Count(resp.Body, []byte(`"code":"insufficient-stock"`)) != len(items) {
+				return fmt.Errorf("the results are %s", resp.Body)
+			}
+			return nil
+		})
 	}
 }
 

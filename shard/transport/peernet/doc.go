@@ -21,6 +21,8 @@
 //
 // The first frame can be an announcement for the previous release (see announcement.go).
 //
+// The response to a request with several items can come in parts, whose shard field has their number of items (see parts.go).
+//
 // A message longer than maxFrameBodyLen is sent in fragments, one such message at a time. Short messages are sent
 // between the fragments, so a long message does not delay heartbeats. Long streams such as snapshots use their own
 // connections (see Endpoint.OpenStream).
