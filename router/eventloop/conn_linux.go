@@ -16,12 +16,12 @@ import (
 
 // These constants limit the memory that a connection uses for input.
 const (
-	// maxLoopBodyBytes fits a cart of 32 lines with all fields at their maximum. Larger bodies are left
-	// to net/http, so that decoding a large cart does not delay the other connections of a loop. The
-	// framing of a chunked body counts toward the limit, so that a head and a body always fit in maxInputBytes.
-	maxLoopBodyBytes = 8 << 10
+	// maxLoopBodyBytes fits a batch of 256 short reservations. Larger bodies are left to net/http, so that
+	// decoding them does not delay the other connections of a loop. The framing of a chunked body counts
+	// toward the limit, so that a head and a body always fit in maxInputBytes.
+	maxLoopBodyBytes = 24 << 10
 	// maxInputBytes is the largest read from a connection. It also limits the pipelined requests that are buffered.
-	maxInputBytes = 32 << 10
+	maxInputBytes = 48 << 10
 	// maxReusedHeaderFields is the largest number of header fields whose memory is reused for the next request.
 	maxReusedHeaderFields = 64
 )

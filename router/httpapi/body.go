@@ -13,7 +13,7 @@ import (
 )
 
 // This file receives request bodies from net/http, within the limits on their size, memory and duration. An event
-// loop receives only bodies that are too small for these limits to apply.
+// loop receives only bodies that are too small for the limits on size and duration to apply.
 
 // These constants limit the size of request bodies. An exchange with two lists of 2,000 SKUs of the maximum length
 // takes about 650 KiB. A full batch of one-line reservations takes about 400 KiB.
@@ -72,9 +72,12 @@ func (r *route) bodyLimit() int64 {
 	return maxBodyBytes
 }
 
-// receiveBody reads the body from net/http into c.body. If that fails, it records the reason for validationError and
-// returns false.
+// receiveBody reads the body into c.body, and claims its memory. If that fails, it records the reason for validationError
+// and returns false.
 func (c *call) receiveBody() bool {
+	if c.r == nil { // ServeAsync has filled c.body.
+		return c.claimMemoryForLoopBody()
+	}
 	err := c.receiveBodyWithinLimits()
 	if err == nil {
 		return true
@@ -92,6 +95,19 @@ func (c *call) receiveBody() bool {
 		c.addBodyError("exceeds the limit of " + strconv.FormatInt(limit, 10) + " bytes")
 	}
 	return false
+}
+
+// maxUnclaimedLoopBodyBytes is the largest body from an event loop that the memory budget ignores. Single requests and small
+// batches therefore take no lock, and are served even if the budget is used up.
+const maxUnclaimedLoopBodyBytes = 8 << 10
+
+// claimMemoryForLoopBody claims the memory for a body that an event loop has received. If that fails, it records the reason for
+// validationError and returns false.
+func (c *call) claimMemoryForLoopBody() bool {
+	if c.body.Len() > maxUnclaimedLoopBodyBytes {
+		c.bodyRejection = c.claimMemory(c.route.body.estimateFromContent(c.body.Bytes()))
+	}
+	return c.bodyRejection == nil
 }
 
 // receiveBodyWithinLimits implements receiveBody. It claims memory before it allocates a buffer: once for a body of

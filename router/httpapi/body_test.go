@@ -88,6 +88,22 @@ func TestBodyBudget(t *testing.T) {
 	}
 }
 
+// TestBodyBudgetCoversBatchesOnLoops uses a batch that is small enough for an event loop, but too large to go uncounted.
+func TestBodyBudgetCoversBatchesOnLoops(t *testing.T) {
+	h := newHarness(t)
+	other := h.limitBodyMemory()
+	other.Resize(8 << 20) // It now fills the budget for medium requests.
+	batch := padded(batchOfOne, 20<<10)
+	h.do("POST", "/v1/reservations/batch", batch).wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
+	h.do("POST", "/v1/reservations/batch", batchOfOne).wantStatus(http.StatusOK)
+
+	other.Release()
+	h.do("POST", "/v1/reservations/batch", batch).wantStatus(http.StatusOK)
+	if !other.Resize(8 << 20) {
+		t.Error("the request did not release its memory")
+	}
+}
+
 // TestImportBeyondMemoryIsRejected checks that a preview is rejected if it does not fit even when it is alone.
 func TestImportBeyondMemoryIsRejected(t *testing.T) {
 	h := newHarness(t)

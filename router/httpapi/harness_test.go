@@ -93,7 +93,7 @@ func serveInCurrentMode(h http.Handler, w http.ResponseWriter, r *http.Request) 
 
 // serveOnLoop serves a request as an event loop does. It returns false if a loop would leave it to net/http.
 func serveOnLoop(h eventloop.Handler, w http.ResponseWriter, r *http.Request) bool {
-	const maxLoopBody = 8 << 10
+	const maxLoopBody = 24 << 10
 	if r.Method == http.MethodHead || r.ContentLength < 0 || r.ContentLength > maxLoopBody {
 		return false
 	}

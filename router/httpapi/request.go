@@ -49,7 +49,7 @@ type request struct {
 // readBody reads the whole body into c.body, and reports whether there is a body to decode. It records a validation
 // error if the body cannot be read, or if a required body is empty. An optional body that is null counts as empty.
 func (c *call) readBody() bool {
-	if c.r != nil && !c.receiveBody() { // Without c.r, ServeAsync has filled c.body.
+	if !c.receiveBody() {
 		return false
 	}
 	switch {

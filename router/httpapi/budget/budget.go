@@ -24,7 +24,7 @@ const (
 	// limit, so the budget leaves room for garbage even on a node that is full.
 	memoryLimitDivisor = 4
 
-	// maxSmallClaim covers every body that an event loop serves.
+	// maxSmallClaim covers a cart of 32 lines with all fields at their maximum.
 	maxSmallClaim = 64 << 10
 	// maxMediumClaim covers every cart, and a full batch of one-line reservations. These requests must not compete
 	// with a large import, which can use all of its pool for minutes.
