@@ -94,3 +94,25 @@ func TestGroupAfterSellout(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupSharesOnlySmallRejections(t *testing.T) {
+	r := newFakeCluster(t, 1).router(t)
+	var lines []api.Line
+	for i := range 20 {
+		sku := fmt.Sprint(strings.Repeat("a", 60), i)
+		mustCreateSKU(t, r, sku, 0)
+		lines = append(lines, api.Line{SKU: sku, Quantity: 1})
+	}
+	for count, wantShared := range map[int]bool{2: true, len(lines): false} {
+		reqs := make([]api.ReserveBatchItem, 2)
+		for i := range reqs {
+			reqs[i].IdempotencyKey, reqs[i].Lines = fmt.Sprint(count, "-", i), lines[:count]
+		}
+		outcomes, _ := collectOutcomes(t.Context(), r.ReserveBatchAsync, reqs)
+		first, _ := errors.AsType[*Rejection](outcomes[0].Err)
+		second, _ := errors.AsType[*Rejection](outcomes[1].Err)
+		if first == nil || second == nil || (first == second) != wantShared {
+			t.Errorf("carts of %d lines returned %p and %p, want rejections with shared=%t", count, first, second, wantShared)
+		}
+	}
+}

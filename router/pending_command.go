@@ -91,10 +91,12 @@ func (p *pendingCommand) errorOf(resp shardrpc.Response) error {
 	return err
 }
 
-// canShareError reports whether other commands of the group may have the same error. A cart search adds its own details. A result
-// with a reservation can be too large to keep until the batch ends.
+// maxSharedResultBytes limits the rejection that a group keeps until its batch ends. That of a large cart can be a hundred times larger.
+const maxSharedResultBytes = 1 << 10
+
+// canShareError reports whether other commands of the group may have the same error. A cart search adds its own details.
 func (p *pendingCommand) canShareError(result []byte) bool {
-	return len(p.group.members) > 1 && p.search == nil && allocator.ResultLineCount(result) == 0
+	return len(p.group.members) > 1 && p.search == nil && len(result) <= maxSharedResultBytes
 }
 
 // completeWithSaleWindow completes a request whose sale is not open. It is a separate function, so that the outcomes of
