@@ -349,8 +349,8 @@ func (s *replayShop) expectOutOfStock() {
 	}
 }
 
-// expectOutOfStockInBatches does the same with one batch for each process. A leader of the previous release would close the
-// connection if it got the items as a group.
+// expectOutOfStockInBatches asks for too many units in one batch for each process. A leader of the previous release would
+// close the connection if it got the items as a group.
 func (s *replayShop) expectOutOfStockInBatches() {
 	s.t.Helper()
 	var items []api.ReserveBatchItem
