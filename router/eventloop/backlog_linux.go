@@ -57,6 +57,11 @@ func (b *backlog) tryStartNow(weight int) bool {
 	return true
 }
 
+// countChunkedBody counts a body whose length was unknown when its request was admitted.
+func (b *backlog) countChunkedBody(body []byte) {
+	b.allowance -= weightOf(int64(len(body))) - weightOf(-1)
+}
+
 // add queues a request that is not urgent.
 func (b *backlog) add(class allocator.Class, r *queuedRequest) {
 	if class == allocator.ClassDemand {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -194,6 +195,43 @@ func TestSaturatedLoopServesByPriority(t *testing.T) {
 			}
 		})
 	})
+}
+
+// allowanceHandler responds with the allowance that its loop has left.
+type allowanceHandler struct {
+	delayHandler
+	loop *loop // Only the loop may use it.
+}
+
+func (h *allowanceHandler) ServeAsync(x *Exchange) bool {
+	x.Response.Status = http.StatusOK
+	x.Response.Body = fmt.Append(nil, h.loop.backlog.allowance)
+	x.Finish(func() {})
+	return true
+}
+
+func TestChunkedBodyCountsByItsLength(t *testing.T) {
+	tr, _ := newTLSTransport(t, false)
+	h := new(allowanceHandler)
+	s := serveOnOneLoop(t, tr, h)
+	l := saturate(t, s)
+	l.call(func() { l.isRelieved, h.loop = true, l.loop })
+	await.Until(t, "the backlog is empty", func() (ok bool) {
+		l.call(func() { ok = l.backlog.size() == 0 })
+		return ok
+	})
+
+	body := strings.Repeat("x", 4*bodyBytesPerRequest)
+	for name, framedBody := range map[string]string{
+		"a known length": fmt.Sprintf("Content-Length: %d\r\n\r\n%s", len(body), body),
+		"chunks":         fmt.Sprintf("Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n", len(body), body),
+	} {
+		c := s.dial(t)
+		send(t, c, "POST /reserve HTTP/1.1\r\nHost: a\r\n"+framedBody)
+		if got, want := readBody(t, bufio.NewReader(c)), strconv.Itoa(requestsPerRound-5); got != want {
+			t.Errorf("a body with %s left an allowance of %s, want %s", name, got, want)
+		}
+	}
 }
 
 func TestSheddingOnEveryPath(t *testing.T) {

@@ -220,6 +220,9 @@ func (c *conn) startRequest(data []byte) int {
 		c.lendToNetHTTP(data, head)
 		return len(data)
 	}
+	if head.contentLength < 0 {
+		c.loop.backlog.countChunkedBody(body)
+	}
 	c.exchange.Request.Body = body
 	c.isAdmitted = false
 	c.state, c.deadline = stateHandling, time.Time{}

@@ -97,8 +97,8 @@ func (c *call) receiveBody() bool {
 	return false
 }
 
-// maxUnclaimedLoopBodyBytes is the largest body from an event loop that the memory budget ignores. Single requests and small
-// batches therefore take no lock, and are served even if the budget is used up.
+// maxUnclaimedLoopBodyBytes is the largest body from an event loop that the memory budget ignores. Small requests
+// therefore take no lock, and are served even if the budget is used up.
 const maxUnclaimedLoopBodyBytes = 8 << 10
 
 // claimMemoryForLoopBody claims the memory for a body that an event loop has received. If that fails, it records the reason for

@@ -84,7 +84,7 @@ func unzippedSize(body []byte) (size int64, isArchive bool) {
 // the client if that memory is not available.
 func (c *call) claimMemory(bytes int64) error {
 	if !c.bodyClaim.IsCounted() {
-		c.bodyClaim = c.BodyBudget.NewClaim() // A request without a body has no claim yet.
+		c.bodyClaim = c.BodyBudget.NewClaim() // Only a body from net/http has a claim already.
 	}
 	err := c.bodyClaim.Grow(bytes)
 	switch {

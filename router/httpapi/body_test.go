@@ -93,9 +93,11 @@ func TestBodyBudgetCoversBatchesOnLoops(t *testing.T) {
 	h := newHarness(t)
 	other := h.limitBodyMemory()
 	other.Resize(8 << 20) // It now fills the budget for medium requests.
-	batch := padded(batchOfOne, 20<<10)
+	batch := padded(batchOfOne, maxUnclaimedLoopBodyBytes+1)
 	h.do("POST", "/v1/reservations/batch", batch).wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
-	h.do("POST", "/v1/reservations/batch", batchOfOne).wantStatus(http.StatusOK)
+	if useEventLoops {
+		h.do("POST", "/v1/reservations/batch", padded(batchOfOne, maxUnclaimedLoopBodyBytes)).wantStatus(http.StatusOK)
+	}
 
 	other.Release()
 	h.do("POST", "/v1/reservations/batch", batch).wantStatus(http.StatusOK)

@@ -38,9 +38,8 @@ type request struct {
 	body        *bytes.Buffer
 	decoder     *input.Decoder // decoder decodes the body and collects the errors in its fields.
 
-	// These fields are used only with net/http.
 	bodyClaim     budget.Claim // The request's part of the memory budget.
-	hasWholeBody  bool         // The body was read to its end.
+	hasWholeBody  bool         // The body was read to its end through net/http.
 	bodyRejection error        // The temporary reason why the body was not accepted.
 
 	downloadWrittenAt time.Time // downloadWrittenAt is when a download last sent data.
