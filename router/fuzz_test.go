@@ -2,9 +2,9 @@ package router
 
 import (
 	"fmt"
+	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fuzzing"
@@ -61,7 +61,8 @@ func FuzzKeyTime(f *testing.F) {
 			return
 		}
 		id, err := uuid.Parse(key)
-		if err != nil || id.Version() != 7 || id.Variant() != uuid.RFC4122 || fmt.Sprintf("%x", id[:6]) != fmt.Sprintf("%012x", int64(at)) {
+		isV7 := err == nil && key[14] == '7' && strings.ContainsAny(key[19:20], "89abAB")
+		if !isV7 || fmt.Sprintf("%x", id[:6]) != fmt.Sprintf("%012x", int64(at)) {
 			t.Errorf("the key %q has the time %d, but uuid.Parse returned %v, %v, want a UUIDv7 with that time", key, at, id, err)
 		}
 	})

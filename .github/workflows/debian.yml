@@ -27,7 +27,7 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       # Debian's own Node.js is older than the TypeScript client requires. This image also has Git, Make and a C compiler.
-      image: node:20-bookworm
+      image: node:26-bookworm
       # --privileged  The tests create namespaces, mounts and firewall rules.
       # --cgroupns    Podman and Kubernetes cannot enable controllers below a cgroup that contains the job's processes.
       # --init        The tests kill process groups, and the job's first process would not reap the orphans.
@@ -48,7 +48,7 @@ jobs:
       - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
         id: go
         with:
-          go-version: '1.26'
+          go-version: '1.27'
           check-latest: true
           cache: false # This action has one cache for all jobs, but each part compiles different code.
       - name: Cache the part's modules and builds

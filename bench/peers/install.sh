@@ -23,7 +23,7 @@ if wants redis-py; then
 fi
 
 if wants ioredis; then
-  command -v npm >/dev/null || { echo "Installing ioredis requires npm. Install Node.js 20 or later, and run this command again." >&2; exit 1; }
+  command -v npm >/dev/null || { echo "Installing ioredis requires npm. Install Node.js 26 or later, and run this command again." >&2; exit 1; }
   (cd "$peers/drivers/node" && npm install --silent --no-audit --no-fund)
 fi
 

@@ -2,7 +2,7 @@
 // on those types. Their minor version matches the Kubernetes that cluster.sh starts.
 module stockade/deploy/kubernetes
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/santhosh-tekuri/jsonschema/v6 v6.0.3

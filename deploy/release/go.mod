@@ -1,7 +1,7 @@
 // The tools that make packages, pinned apart from the product's dependencies.
 module stockade/deploy/release
 
-go 1.26.4
+go 1.27.0
 
 tool github.com/goreleaser/nfpm/v2/cmd/nfpm
 

@@ -2,6 +2,7 @@ package api
 
 import (
 	standardjson "encoding/json"
+	"encoding/json/v2"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -11,8 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json"
 )
 
 // outermostTypes are the structs that no other struct of this package contains.

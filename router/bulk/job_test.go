@@ -3,13 +3,12 @@ package bulk
 import (
 	"bytes"
 	"compress/flate"
+	"encoding/json/v2"
 	"io"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json"
 
 	"stockade/allocator"
 	"stockade/router/api"

@@ -3,11 +3,10 @@ package bulk
 import (
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"maps"
 	"slices"
 	"strconv"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"stockade/allocator"
 	"stockade/router"
@@ -114,8 +113,7 @@ func policyWithValues(sku *allocator.BucketReport, values api.MergePatch) (api.P
 	var settings api.PatchSKURequest
 	_ = json.Unmarshal(text, &settings)
 	if settings.Metadata != nil { // Encoding has escaped some characters.
-		metadata := (*jsontext.Value)(&settings.Metadata)
-		_ = metadata.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
+		_ = settings.Metadata.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
 	}
 	return settings, validatePolicy(&settings)
 }

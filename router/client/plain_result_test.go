@@ -1,12 +1,11 @@
 package client
 
 import (
+	"encoding/json/v2"
 	"net/http"
 	"reflect"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json"
 
 	"stockade/router/api"
 )

@@ -3,11 +3,9 @@ package history
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	json2 "encoding/json/v2"
 	"strconv"
-
-	json2 "github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
-	json1 "github.com/go-json-experiment/json/v1"
 )
 
 // appendRows appends rows as JSON. The output is the same as that of encoding/json, but is produced faster.
@@ -67,7 +65,7 @@ func unmarshal(text []byte, into any) error { return json2.Unmarshal(text, into,
 
 // lenientJSON makes the version 2 JSON decoder accept everything that encoding/json writes.
 var lenientJSON = json2.JoinOptions(
-	json1.FormatDurationAsNano(true), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true),
+	json.FormatDurationAsNano(true), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true),
 )
 
 func appendResponseCounts(b []byte, counts ResponseCounts) []byte {

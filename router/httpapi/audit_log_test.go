@@ -205,7 +205,7 @@ func TestImportedRowsKeepTheirValues(t *testing.T) {
 	changed.addImportResult(&api.ImportResult{SKU: "in a count", Outcome: api.ImportChanged, Before: 5, After: 5}, false, 3)
 	var got []string
 	for _, change := range changed.changes {
-		got = append(got, fmt.Sprintf("%s: %s -> %s", change.SKU, change.Before, change.After))
+		got = append(got, fmt.Sprintf("%s: %s -> %s", change.SKU, string(change.Before), string(change.After)))
 	}
 	want := []string{
 		`new:  -> {"on_hand":0}`, `counted: {"on_hand":5} -> {"on_hand":0}`, `limited:  -> {"max_per_buyer":2}`, "restocked meanwhile:  -> ",

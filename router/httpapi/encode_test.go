@@ -1,10 +1,10 @@
 package httpapi
 
 import (
+	"encoding/json/v2"
 	"reflect"
 	"testing"
 
-	"github.com/go-json-experiment/json"
 	"pgregory.net/rapid"
 
 	"stockade/allocator"

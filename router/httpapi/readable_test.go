@@ -3,11 +3,10 @@ package httpapi
 import (
 	"bytes"
 	"encoding/csv"
+	"encoding/json/v2"
 	"net/http"
 	"strings"
 	"testing"
-
-	"github.com/go-json-experiment/json"
 
 	"stockade/router/api"
 )

@@ -3,10 +3,10 @@ package stockfile
 import (
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"strconv"
 	"strings"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"golang.org/x/text/unicode/norm"
 
 	"stockade/router/api"

@@ -1,14 +1,13 @@
 package stockfile
 
 import (
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"iter"
 	"slices"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"stockade/router/api"
 )

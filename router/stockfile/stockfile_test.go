@@ -2,6 +2,7 @@ package stockfile
 
 import (
 	"encoding/binary"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"regexp"
@@ -11,7 +12,6 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"golang.org/x/text/encoding/charmap"
 	"pgregory.net/rapid"
 

@@ -109,7 +109,7 @@ func (b *batcher) check() {
 			b.t.Errorf("the key %s has the reservation %q, want the confirmed %s", key, idByKey[key], id)
 		}
 	}
-	if got := b.readReconciliation(batchedSKU); !got.Balanced || int(got.Reserved+got.Committed) != len(idByKey) {
+	if got := b.readReconciliation(batchedSKU); !got.Balanced || got.Reserved+got.Committed != len(idByKey) {
 		b.t.Errorf("the stock reconciliation of %s is %+v, want it balanced with %d units", batchedSKU, got, len(idByKey))
 	}
 }

@@ -2,6 +2,6 @@
 // Grafana's SDK.
 module stockade/deploy/grafana/schema
 
-go 1.26.0
+go 1.27.0
 
 require github.com/grafana/grafana-foundation-sdk/go v0.0.22

@@ -2,14 +2,12 @@ package formattest
 
 import (
 	"encoding"
-	stdjson "encoding/json"
+	jsonv1 "encoding/json"
+	"encoding/json/v2"
 	"reflect"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/go-json-experiment/json"
-	jsonv1 "github.com/go-json-experiment/json/v1"
 
 	"stockade/raftfsm/format"
 )
@@ -107,7 +105,7 @@ func fillNonzero(v reflect.Value) {
 		v.Set(reflect.New(v.Type().Elem()))
 		fillNonzero(v.Elem())
 	case reflect.Slice:
-		if v.Type() == reflect.TypeFor[stdjson.RawMessage]() {
+		if v.Type() == reflect.TypeFor[jsonv1.RawMessage]() {
 			v.SetBytes([]byte(`"x"`))
 			return
 		}

@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Fields holds the old values, the new values or the details of an entry by name. Each value is ready to print.
@@ -18,9 +16,8 @@ func ParseFields(object json.RawMessage) Fields {
 	_ = json.Unmarshal(object, &values) // Many entries have no object.
 	fields := make(Fields, len(values))
 	for name, value := range values {
-		text := jsontext.Value(value)
-		_ = text.Format() // This turns escapes such as \u0026 back into characters. An error leaves the text unchanged.
-		fields[name] = string(text)
+		_ = value.Format() // This turns escapes such as \u0026 back into characters. An error leaves the text unchanged.
+		fields[name] = string(value)
 	}
 	return fields
 }

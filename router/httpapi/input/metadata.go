@@ -3,8 +3,7 @@ package input
 import (
 	"bytes"
 	"encoding/json"
-
-	"github.com/go-json-experiment/json/jsontext"
+	"encoding/json/jsontext"
 
 	"stockade/router/api"
 )

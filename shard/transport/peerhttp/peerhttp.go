@@ -12,6 +12,8 @@ package peerhttp
 import (
 	"bytes"
 	"context"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -19,9 +21,6 @@ import (
 	"net"
 	"net/http"
 	"time"
-
-	"github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Magic is the first bytes of every connection. It differs from the first bytes of HTTP and TLS.

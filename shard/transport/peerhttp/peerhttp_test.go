@@ -80,6 +80,7 @@ func TestFirstRequestTimeouts(t *testing.T) {
 				if response.StatusCode != tc.wantStatus {
 					t.Errorf("the status is %d, want %d", response.StatusCode, tc.wantStatus)
 				}
+				time.Sleep(time.Second) // After an incomplete body, net/http waits before it closes the connection.
 			})
 		})
 	}

@@ -18,7 +18,8 @@ var runtimePatch = overlay.Patch{Addition: runtimeAddition, Edits: []overlay.Edi
 	// The keys of the hash functions are constant.
 	insertBefore("rand.go", "globalRand.state.Init(", "*seed = [32]byte{1}; "),
 	// So are the random numbers of package initializers, however many threads start meanwhile.
-	{File: "rand.go", From: "mp.cheaprand = rand()", To: "mp.cheaprand = seed[0]"},
+	{File: "rand.go", From: "mp.cheaprand = uint32(rand())", To: "mp.cheaprand = uint32(seed[0])"},
+	{File: "rand.go", From: "mp.cheaprand64 = rand()", To: "mp.cheaprand64 = seed[1]"},
 
 	// The order of maps and the functions of math/rand follow the seed.
 	insertBefore("rand.go", "c := &mp.chacha8", "if isReplaying() { return nextReplayNumber(&replay.values) }; "),
@@ -51,7 +52,8 @@ var mapsPatch = overlay.Patch{Addition: mapsAddition, Edits: []overlay.Edit{
 	useHashKey("map.go"),
 	useHashKey("table.go"),
 	useHashKey("runtime.go"),
-	useHashKey("runtime_fast64.go"),
+	{File: "runtime_fast64.go", From: "memHash64AES(", To: "hashWord(typ, ", Everywhere: true},
+	{File: "runtime_fast64.go", From: "memHash64Fallback(", To: "hashWord(typ, ", Everywhere: true},
 
 	// Keys with equal hashes cannot be split over several tables. One larger table holds about 7,000 of them.
 	{File: "table.go", From: "const maxTableCapacity = 1024", To: "const maxTableCapacity = 8192"},

@@ -16,7 +16,7 @@ import (
 
 // knownGoVersion is the version whose runtime the overlay was written for. Before you change it, check that runtimePatch
 // still covers every place where the runtime reads the time or sleeps for a given time.
-const knownGoVersion = "go1.26"
+const knownGoVersion = "go1.27"
 
 var (
 	//go:embed _overlay/runtime.go

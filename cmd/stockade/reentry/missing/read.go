@@ -6,13 +6,12 @@ import (
 	"cmp"
 	"compress/gzip"
 	"context"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"stockade/allocator"
 	"stockade/raftfsm"

@@ -24,3 +24,11 @@ func hashKey(typ *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr {
 	}
 	return typ.Hasher(key, seed)
 }
+
+// hashWord equals hashKey for the maps with keys of 64 bits, whose code does not call the Hasher of their type.
+func hashWord(typ *abi.MapType, key uint64, seed uintptr) uintptr {
+	if kind := typ.Key.Kind(); (kind == abi.Pointer || kind == abi.Chan) && key >= lowestHeapAddress {
+		return seed
+	}
+	return MemHash64(key, seed)
+}
