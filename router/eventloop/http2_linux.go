@@ -21,14 +21,15 @@ type http2Server struct {
 func newHTTP2Server(template *http.Server, maxConns int) http2Server {
 	return http2Server{
 		Server: &http.Server{
-			Handler:           template.Handler,
-			ReadTimeout:       template.ReadTimeout,
-			ReadHeaderTimeout: template.ReadHeaderTimeout,
-			WriteTimeout:      template.WriteTimeout,
-			IdleTimeout:       template.IdleTimeout,
-			MaxHeaderBytes:    template.MaxHeaderBytes,
-			HTTP2:             template.HTTP2,
-			ErrorLog:          template.ErrorLog,
+			Handler:             template.Handler,
+			ReadTimeout:         template.ReadTimeout,
+			ReadHeaderTimeout:   template.ReadHeaderTimeout,
+			WriteTimeout:        template.WriteTimeout,
+			IdleTimeout:         template.IdleTimeout,
+			MaxHeaderBytes:      template.MaxHeaderBytes,
+			MaxHeaderValueCount: template.MaxHeaderValueCount,
+			HTTP2:               template.HTTP2,
+			ErrorLog:            template.ErrorLog,
 		},
 		queue: newConnQueue(maxConns),
 	}

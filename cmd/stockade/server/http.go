@@ -100,6 +100,8 @@ func newHTTPServerWithTimeouts(h http.Handler, writeTimeout time.Duration, log *
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
+		// An event loop limits only the size of the headers, and every path must accept the same requests.
+		MaxHeaderValueCount: maxHeaderBytes,
 		HTTP2: &http.HTTP2Config{
 			MaxReceiveBufferPerConnection: maxHTTP2UnreadBytes,
 			MaxReadFrameSize:              maxHTTP2FrameBytes,

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -26,6 +27,24 @@ import (
 func TestIdleConnectionsOutlastBalancers(t *testing.T) {
 	if s := newHTTPServerWithTimeouts(nil, dataWriteTimeout, slog.New(slog.DiscardHandler)); s.IdleTimeout <= 10*time.Minute {
 		t.Errorf("idle connections are closed after %v, want more than 10 minutes", s.IdleTimeout)
+	}
+}
+
+// TestOnlyTheSizeOfHeadersIsLimited sends more header lines than net/http accepts by default.
+func TestOnlyTheSizeOfHeadersIsLimited(t *testing.T) {
+	s := httptest.NewUnstartedServer(nil)
+	s.Config = newHTTPServerWithTimeouts(http.NotFoundHandler(), dataWriteTimeout, slog.New(slog.DiscardHandler))
+	s.Start()
+	defer s.Close()
+	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL, nil)
+	request.Header["A"] = slices.Repeat([]string{"b"}, http.DefaultMaxHeaderValueCount+1)
+	response, err := s.Client().Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusNotFound {
+		t.Errorf("the status is %d, want the handler's 404", response.StatusCode)
 	}
 }
 
