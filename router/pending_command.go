@@ -91,7 +91,8 @@ func (p *pendingCommand) errorOf(resp shardrpc.Response) error {
 	return err
 }
 
-// maxSharedResultBytes limits the rejection that a group keeps until its batch ends. That of a large cart can be a hundred times larger.
+// maxSharedResultBytes limits the rejection that a group keeps until its batch ends. The rejection of a large cart can be a
+// hundred times larger.
 const maxSharedResultBytes = 1 << 10
 
 // canShareError reports whether other commands of the group may have the same error. A cart search adds its own details.

@@ -90,7 +90,7 @@ need_tool() {
     ip) need ip iproute2 ;;
     logrotate) need /usr/sbin/logrotate logrotate ;;
     nginx) [ -x /usr/sbin/nginx ] || need nginx nginx ;;
-    npm) need npm nodejs npm ;;
+    npm) require_nodejs ;;
     phpcs) need phpcs php-codesniffer ;;
     # Podman chooses its network backend permanently on first use, so its network tools must be installed with it.
     podman) need podman podman iptables runc netavark aardvark-dns ;;
@@ -108,6 +108,15 @@ need_tool() {
     release) need_release_tools ;;
     *) fail "Unknown tool \"$1\". See need_tool in $0." ;;
   esac
+}
+
+# require_nodejs installs nothing, because Debian's Node.js is too old.
+require_nodejs() {
+  local major
+  major=$(node --print 'parseInt(process.versions.node)' 2>/dev/null) || major=0
+  if ((major < 26)) || ! command -v npm >/dev/null; then
+    cannot_run 'this task requires Node.js 26 or later, with npm.' 'Install it, and run this command again.'
+  fi
 }
 
 need_release_tools() {
