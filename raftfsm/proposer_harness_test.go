@@ -8,7 +8,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/outcome"
 )
 
@@ -30,7 +29,7 @@ func withProposer(t *testing.T, change func(*Limits), test func(*proposerHarness
 // withProposerAndFSM is withProposer with an additional function that can modify the FSM's configuration.
 func withProposerAndFSM(t *testing.T, changeFSM func(*FSMConfig), change func(*Limits), test func(*proposerHarness)) {
 	t.Helper()
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := newProposerHarness(t, changeFSM, change)
 		r.raft.set(func(f *fakeRaft) { f.autoCommit = true })
 		r.start(1)

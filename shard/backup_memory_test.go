@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"stockade/allocator"
 	"stockade/internal/testutil/heapsize"
@@ -33,7 +34,7 @@ type restoreProbe struct {
 
 func withRestoreProbe(t *testing.T, activeShards int, test func(*testing.T, *restoreProbe)) {
 	suite.Require(t, suite.Full) // It generates a large state.
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := &restoreProbe{t: t}
 		before := heapsize.Live()
 		shop := agedshop.Generate(t, agedshop.Config{Orders: 100_000, ActiveShards: activeShards, Now: futureClock{simtime.Clock{}}.Wall()})

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/shard/shardrpc"
 )
@@ -49,7 +48,7 @@ func TestStuckLeadershipTransferChild(t *testing.T) {
 	if name == "" {
 		t.Skip("runs only as a child of TestStuckLeadershipTransfer")
 	}
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		defer func() { // The goroutines of the transfer never exit.
 			if t.Failed() {
 				os.Exit(1)

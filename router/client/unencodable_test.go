@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -71,7 +70,7 @@ func TestUnencodableCallFailsAlone(t *testing.T) {
 // TestMalformedAddressIsInvalid uses addresses that New accepts, but for which net/http cannot make a request.
 func TestMalformedAddressIsInvalid(t *testing.T) {
 	for _, address := range []string{"127.0.0.1:84000", "[::1%25zz]:84000"} {
-		simtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			c, err := New(Config{Nodes: []string{address}, FixedNodes: true})
 			if err != nil {
 				t.Fatal(err)

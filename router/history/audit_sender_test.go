@@ -15,7 +15,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"stockade/internal/sleep"
-	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -91,7 +90,7 @@ func TestAuditWriteWaitsForTwoNodes(t *testing.T) {
 		"all nodes are frozen": {[]time.Duration{frozen, frozen}, time.Minute, time.Second, 0, "late 1, one copy 0, lost 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			simtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r, nodes, log := recorderWithDelays(row.delays...)
 				ctx, cancel := context.WithTimeout(t.Context(), row.deadline)
 				defer cancel()
@@ -117,7 +116,7 @@ func TestAuditWriteWaitsForTwoNodes(t *testing.T) {
 }
 
 func TestConcurrentAuditRecordsShareAWrite(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, nodes, _ := recorderWithDelays(quickWrite, quickWrite, 3*time.Second)
 		for i := range 64 {
 			r.AddAuditRecord(AuditRecord{ID: fmt.Sprint(i)})
@@ -133,7 +132,7 @@ func TestConcurrentAuditRecordsShareAWrite(t *testing.T) {
 }
 
 func TestAuditBacklogIsBounded(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, _, _ := recorderWithDelays(frozen)
 		r.AddAuditRecord(AuditRecord{ID: "in flight"})
 		synctest.Wait()
@@ -152,7 +151,7 @@ func TestAuditBacklogIsBounded(t *testing.T) {
 }
 
 func TestCloseAuditLogAwaitsRunningChanges(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, nodes, _ := recorderWithDelays(quickWrite, quickWrite, time.Second)
 		end, _ := r.BeginChange()
 		go func() {
@@ -171,7 +170,7 @@ func TestCloseAuditLogAwaitsRunningChanges(t *testing.T) {
 }
 
 func TestCloseAuditLogGivesUp(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, _, _ := recorderWithDelays(frozen)
 		end, _ := r.BeginChange()
 		r.AddAuditRecord(AuditRecord{ID: "earlier"})

@@ -13,7 +13,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"stockade/internal/testutil/simtime"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -81,7 +80,7 @@ func TestPlainGoClientReceivesEveryEvent(t *testing.T) {
 // TestEventFormatsAndFilters covers NDJSON and server-sent events, and the filtering by SKU and by token. The
 // harness checks each line against the OpenAPI document.
 func TestEventFormatsAndFilters(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h, headers := newHarnessWithTokens(t)
 		read := func(query, who string) string {
 			t.Helper()
@@ -129,7 +128,7 @@ func TestEventFormatsAndFilters(t *testing.T) {
 // TestEventSourceReceivesProblemsInStream checks that a browser's EventSource receives a recoverable error as an
 // event, because it does not reconnect after any status but 200. All other clients get the error's HTTP status.
 func TestEventSourceReceivesProblemsInStream(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		const gone = "/v1/events?after=AQAAAAA" // This cursor belongs to another cluster.
 		inPage := []string{"Accept: text/event-stream", "Sec-Fetch-Mode: cors", "Cache-Control: no-cache"}
@@ -144,7 +143,7 @@ func TestEventSourceReceivesProblemsInStream(t *testing.T) {
 }
 
 func TestGapHasRecoveryCursor(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		p := h.do("GET", "/v1/events?after=AQAAAAA", "").wantProblem(http.StatusGone, "events-compacted")
 		var types []api.EventType
@@ -161,7 +160,7 @@ func TestGapHasRecoveryCursor(t *testing.T) {
 // unreadable, and that a node which can read no shard sends none at all.
 func TestCheckpointsOfStalledStream(t *testing.T) {
 	for unreadableShards, wantStatus := range map[int]int{1: http.StatusOK, shardCount: http.StatusServiceUnavailable} {
-		simtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			h := newHarness(t)
 			request := newRequest("GET", "/v1/events?after="+h.currentEventCursor(), "")
 			h.shards.InterceptEventRead = func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
@@ -204,7 +203,7 @@ func TestShipmentByTimeHasEventWithCutoff(t *testing.T) {
 
 // TestSnapshotOfOneSKU checks that the shards get the filter, and that the events do not depend on whether they apply it.
 func TestSnapshotOfOneSKU(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
 		h.sellUnits("mug", 1, "ann")

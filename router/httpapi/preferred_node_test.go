@@ -11,7 +11,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"stockade/internal/testutil/simtime"
 	"stockade/router/access"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -30,7 +29,7 @@ func (n *nodeWithLoad) Status(ctx context.Context) (shardrpc.Status, error) {
 }
 
 func TestPreferredNodeHeader(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h, headers := newHarnessWithTokens(t)
 		dispatcher := h.shards.Dispatcher(t)
 		directory := dispatcher.Directory()

@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -117,7 +116,7 @@ func (r bareReplica) becomeCandidateByTransfer() {
 
 // TestLibraryChecksMembershipByID reproduces the hazard that skipMembershipCheck corrects.
 func TestLibraryChecksMembershipByID(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startBareMember(t)
 		r.expectVote("an unknown candidate", ballot{"new", "new", 2, 5}, false, false)
 		r.expectVote("a non-voter", ballot{"learner", "learner", 3, 5}, false, false)
@@ -129,7 +128,7 @@ func TestLibraryChecksMembershipByID(t *testing.T) {
 func TestLibraryIdentifiesCandidatesByAddress(t *testing.T) {
 	for _, id := range []string{"leader", "voter", bareID} {
 		t.Run(id, func(t *testing.T) {
-			simtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := startBareMember(t)
 				r.expectVote("the first candidate of a term", ballot{id, "new", 2, 5}, true, true)
 				r.expectVote("another candidate with the same ID", ballot{id, "other", 2, 5}, true, false)
@@ -151,7 +150,7 @@ func forEachCandidateWithLeader(t *testing.T, test func(t *testing.T, r bareRepl
 		"transfer": bareReplica.becomeCandidateByTransfer,
 	} {
 		t.Run(name, func(t *testing.T) {
-			simtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				r := startBareMember(t)
 				becomeCandidate(r)
 				time.Sleep(time.Minute) // Many elections time out.
@@ -196,7 +195,7 @@ func TestLibraryHeartbeatEndsCandidacy(t *testing.T) {
 // TestLibraryWinnerChangesStateFirst checks that a replica is no longer a candidate when it records itself as the leader.
 // Otherwise, followKnownLeader could depose a new leader with a heartbeat in its own name.
 func TestLibraryWinnerChangesStateFirst(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startBareReplica(t)
 		states := make(chan raft.RaftState, 1)
 		// Raft calls an observer's filter synchronously, right after the change.
@@ -215,7 +214,7 @@ func TestLibraryWinnerChangesStateFirst(t *testing.T) {
 
 // TestLibraryNoticesSilenceLate reproduces the hazard that watchForLostLeader corrects.
 func TestLibraryNoticesSilenceLate(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startBareMember(t)
 		for range 20 { // The library's timer is random.
 			r.sendHeartbeat(1)
@@ -231,7 +230,7 @@ func TestLibraryNoticesSilenceLate(t *testing.T) {
 // TestLibraryReloadChecksLeader checks that fireHeartbeatTimer makes a follower give up its leader after one heartbeat
 // timeout, and not a nanosecond earlier, as the read lease requires.
 func TestLibraryReloadChecksLeader(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := startBareMember(t)
 		config := r.ReloadableConfig()
 		r.sendHeartbeat(1)

@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -171,7 +172,7 @@ func withFixture(t *testing.T, path string, f func(t *testing.T, dir string, man
 	}
 	emptyPools()
 	defer emptyPools()
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(manifest.StoppedAt))
 		f(t, dir, &manifest)
 	})

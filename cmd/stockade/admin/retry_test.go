@@ -7,9 +7,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"stockade/internal/testutil/simtime"
 )
 
 // busyNode is a transport that responds with a problem until a certain time.
@@ -48,7 +47,7 @@ func TestLargeRequestWaitsForMemory(t *testing.T) {
 		{"small document", "x", "overloaded", time.Second, false},
 		{"stream", io.MultiReader(strings.NewReader(large)), "overloaded", time.Second, false},
 	} {
-		simtime.Test(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			node := &busyNode{code: tc.code, busyUntil: time.Now().Add(tc.busyFor)}
 			client := New("http://node.test", &http.Client{Transport: node})
 			_, err := client.Stream(t.Context(), Request{Method: http.MethodPost, Path: "/v1/bulk", Body: tc.body})

@@ -1,31 +1,8 @@
-// Package simtime runs tests in the virtual time of a testing/synctest bubble, and makes that work under the race
-// detector. Only tests use it.
-//
-// The Go 1.26 runtime gives all timers of a bubble one race context. It uses that context on whichever P finds that
-// a timer's channel is due (unlockAndRun in runtime/time.go, which maybeRunChan calls without the lock of the
-// bubble's timers). If two Ps do so at once, the race detector crashes with SIGSEGV. A few hundred bubbles with
-// three Raft nodes are enough to trigger this. Under the race detector, this package therefore sets GOMAXPROCS to 1
-// while a bubble runs. Races are still detected, because the detector relies on happens-before order and not on
-// simultaneous execution.
+// Package simtime provides timeouts and a clock for tests that may run in the virtual time of a testing/synctest bubble.
+// Only tests use it.
 package simtime
 
-import (
-	"runtime"
-	"sync"
-	"testing"
-	"testing/synctest"
-	"time"
-)
-
-// Test runs f in a bubble like synctest.Test, with GOMAXPROCS set to 1 under the race detector.
-func Test(t *testing.T, f func(*testing.T)) {
-	t.Helper()
-	if raceDetectorEnabled {
-		procs.acquire()
-		defer procs.release()
-	}
-	synctest.Test(t, f)
-}
+import "time"
 
 // LongTimeout is a timeout in real time that a passing test does not reach, even on a very busy machine.
 const LongTimeout = 2 * time.Minute
@@ -56,31 +33,3 @@ func (Clock) Wall() time.Time { return time.Now() }
 
 // bubbleStart is the virtual time at which every bubble starts.
 var bubbleStart = time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
-
-// procs limits GOMAXPROCS for all bubbles of this process.
-var procs procsLimiter
-
-// procsLimiter keeps GOMAXPROCS at 1 while at least one caller has acquired it. It is safe for concurrent use.
-type procsLimiter struct {
-	mu         sync.Mutex
-	users      int
-	savedProcs int
-}
-
-func (l *procsLimiter) acquire() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.users++
-	if l.users == 1 {
-		l.savedProcs = runtime.GOMAXPROCS(1)
-	}
-}
-
-func (l *procsLimiter) release() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.users--
-	if l.users == 0 {
-		runtime.GOMAXPROCS(l.savedProcs)
-	}
-}

@@ -3,13 +3,12 @@ package clusterconfig
 import (
 	"context"
 	"testing"
-
-	"stockade/internal/testutil/simtime"
+	"testing/synctest"
 )
 
 // TestJoinFindsMovedLeader joins through a follower, after the leader of shard 0 has left its stored address.
 func TestJoinFindsMovedLeader(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1", "n2")
 		nodes, errs := h.startAll(h.config("n1"), h.config("n2"))
 		check(t, errs[0])

@@ -3,11 +3,10 @@ package snapshots
 import (
 	"bytes"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-
-	"stockade/internal/testutil/simtime"
 )
 
 // Open empties a log that conflicts with the newest snapshot or ends before it, and keeps a consistent log.
@@ -60,7 +59,7 @@ func TestLogIsReconciledWithSnapshot(t *testing.T) {
 func TestRaftKeepsConflictingEntries(t *testing.T) {
 	for name, conflict := range map[string]bool{"another entry": true, "no entry": false} {
 		t.Run(name, func(t *testing.T) {
-			simtime.Test(t, func(t *testing.T) { installSnapshotAndAppend(t, conflict) })
+			synctest.Test(t, func(t *testing.T) { installSnapshotAndAppend(t, conflict) })
 		})
 	}
 }

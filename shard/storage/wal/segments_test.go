@@ -16,7 +16,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"stockade/internal/testutil/simtime"
 	"stockade/shard/storage/wal"
 )
 
@@ -108,7 +107,7 @@ func appendData(t *testing.T, log *wal.Log, size int) (ok bool) {
 // of a new segment would take longer.
 func TestAppendsDoNotWaitForNewSegments(t *testing.T) {
 	const diskDelay, appendsPerSegment = 50 * time.Millisecond, 40
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var created, pieces atomic.Int32
 		w, err := wal.Open(testConfig(t.TempDir(), &hookedFiles{beforeCreate: func(hasTime func() bool) error {
 			for i := 0; i < 64 && hasTime != nil && hasTime(); i++ {
@@ -135,7 +134,7 @@ func TestAppendsDoNotWaitForNewSegments(t *testing.T) {
 }
 
 func TestCloseHurriesNewSegment(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		pieces := 0
 		w, err := wal.Open(testConfig(t.TempDir(), &hookedFiles{beforeCreate: func(hasTime func() bool) error {
 			for ; pieces < 64 && hasTime != nil && hasTime(); pieces++ {
@@ -189,7 +188,7 @@ func TestInheritedSegmentGetsDurableName(t *testing.T) {
 func TestFullDiskStopsTheLogOnlyWhenItNeedsASegment(t *testing.T) {
 	for name, staysFull := range map[string]bool{"stays full": true, "gets room": false} {
 		t.Run(name, func(t *testing.T) {
-			simtime.Test(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				var full atomic.Bool
 				var failures atomic.Int32
 				cfg := testConfig(t.TempDir(), &hookedFiles{beforeCreate: func(func() bool) error {
@@ -289,7 +288,7 @@ func TestSparseSegmentIsCopiedInPieces(t *testing.T) {
 }
 
 func TestCloseDoesNotFinishCompaction(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var pieces atomic.Int32
 		w, cfg, churn := openWithIdleLog(t, func(size int) {
 			if size >= compactedPiece {

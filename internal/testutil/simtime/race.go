@@ -1,5 +1,0 @@
-//go:build race
-
-package simtime
-
-const raceDetectorEnabled = true
