@@ -91,8 +91,14 @@ func MakeDir(path string) error {
 			return err
 		}
 	}
+	return MakeSubdir(path)
+}
+
+// MakeSubdir is like MakeDir, but fails if the parent is missing.
+func MakeSubdir(path string) error {
 	if err := os.Mkdir(path, DirMode); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
+	parent := filepath.Dir(path)
 	return platform.SyncDir(parent)
 }

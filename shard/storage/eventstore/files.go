@@ -3,8 +3,6 @@ package eventstore
 import (
 	"errors"
 	"io/fs"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"stockade/internal/atomicfile"
@@ -21,10 +19,7 @@ func (h *History) createFile(name string) error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if _, err := os.Stat(filepath.Dir(h.cfg.Dir)); err != nil {
-		return err
-	}
-	if err := atomicfile.MakeDir(h.cfg.Dir); err != nil {
+	if err := atomicfile.MakeSubdir(h.cfg.Dir); err != nil {
 		return err
 	}
 	return h.store.cfg.Files.Create(h.path(name), 0, nil)
