@@ -36,10 +36,10 @@ func TestIdleStreamsRarelyRead(t *testing.T) {
 	runEventTest(t, func(x *eventTest) {
 		const streams, seconds = 5, 20
 		var reads atomic.Int64
-		x.cluster.InterceptEventRead = func(shardrpc.EventsRequest) *shardrpc.EventsResponse {
+		x.cluster.InterceptEventReads(func(shardrpc.EventsRequest) *shardrpc.EventsResponse {
 			reads.Add(1)
 			return nil
-		}
+		})
 		for range streams {
 			_, stop := x.startStream()
 			x.t.Cleanup(stop)

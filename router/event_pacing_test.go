@@ -146,12 +146,12 @@ func TestExpiringEventsAreNotPaced(t *testing.T) {
 		cursor, _ := x.router.parseCursor(x.cursor)
 		at := &cursor.shards[0].position
 		oldest := *at
-		x.cluster.InterceptEventRead = func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
+		x.cluster.InterceptEventReads(func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
 			if r.From.Before(oldest) {
 				return &shardrpc.EventsResponse{NotRetained: true, Expired: true, Next: oldest}
 			}
 			return nil
-		}
+		})
 		pacer := x.router.startPacer(x.t.Context())
 		defer pacer.stop()
 		defer x.startSale(4*largeOrderBytes, 10*time.Millisecond, time.Hour)()

@@ -50,12 +50,12 @@ func TestUnreadableInactiveShardDoesNotStallEvents(t *testing.T) {
 	for _, start := range []string{"", SnapshotCursor, OldestCursor} {
 		runEventTest(t, func(x *eventTest) {
 			x.router.dispatcher.Directory().SetActiveShards(2)
-			x.cluster.InterceptEventRead = func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
+			x.cluster.InterceptEventReads(func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
 				if r.Shard < 2 {
 					return nil
 				}
 				return &shardrpc.EventsResponse{Reason: shardrpc.ReasonNotReady}
-			}
+			})
 			c := &eventConsumer{cursor: start}
 			if err := x.read(c); !errors.Is(err, context.DeadlineExceeded) {
 				x.t.Fatalf("after %q: the stream ended with %v, want it to continue", start, err)
@@ -66,7 +66,7 @@ func TestUnreadableInactiveShardDoesNotStallEvents(t *testing.T) {
 			}
 
 			synctest.Wait()
-			x.cluster.InterceptEventRead = nil
+			x.cluster.InterceptEventReads(nil)
 			x.router.dispatcher.Directory().SetActiveShards(3)
 			want := x.reserve(12)
 			c.cursor = last.Cursor.String()

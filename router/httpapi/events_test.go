@@ -163,12 +163,12 @@ func TestCheckpointsOfStalledStream(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			h := newHarness(t)
 			request := newRequest("GET", "/v1/events?after="+h.currentEventCursor(), "")
-			h.shards.InterceptEventRead = func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
+			h.shards.InterceptEventReads(func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
 				if int(r.Shard) < unreadableShards {
 					return &shardrpc.EventsResponse{Reason: shardrpc.ReasonNotReady}
 				}
 				return nil
-			}
+			})
 			response := httptest.NewRecorder()
 			began := time.Now()
 			h.data.ServeHTTP(response, request)
@@ -207,12 +207,12 @@ func TestSnapshotOfOneSKU(t *testing.T) {
 		h := newHarness(t)
 		h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
 		h.sellUnits("mug", 1, "ann")
-		h.shards.InterceptEventRead = func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
+		h.shards.InterceptEventReads(func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
 			if r.From.Index == 0 && r.SnapshotSKU != "mug" {
 				t.Errorf("shard %d was asked for the snapshot of %q, want mug", r.Shard, r.SnapshotSKU)
 			}
 			return nil
-		}
+		})
 		readIDs := func() (ids []string) {
 			for _, e := range h.eventsAfter("0&sku=mug") {
 				if e.Type != "" {
