@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -29,7 +28,7 @@ import (
 // In the end, all replicas must have the same state hash, and each key must have reserved once. Log time must match
 // the virtual clock, although some wall clocks are wrong.
 func TestClusterSellsThroughPartitions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		sold := c.sell(4, 400)
 		c.heal()

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 	"weak"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // startRestore starts to load a snapshot, and returns when the FSM waits for the first byte. Calling finish completes
@@ -30,7 +32,7 @@ func startRestore(t *testing.T, m *testFSM, snapshot []byte) (finish func()) {
 // TestOldStateIsFreedBeforeLoading includes a local snapshot that Raft has not started to write, whose view shares the
 // memory of the old state.
 func TestOldStateIsFreedBeforeLoading(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		m := fsmWithReservations(t, 2)
 		local, err := m.Snapshot()
 		if err != nil {
@@ -57,7 +59,7 @@ func TestOldStateIsFreedBeforeLoading(t *testing.T) {
 }
 
 func TestReadWaitsForLoadedState(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		m, newer := fsmWithReservations(t, 2), fsmWithReservations(t, 5)
 		finish := startRestore(t, m, snapshotOf(t, newer))
 		read := make(chan uint64, 1)
@@ -78,7 +80,7 @@ func TestReadWaitsForLoadedState(t *testing.T) {
 
 // TestWaitsForStateEndWithTheirContext covers a load that has failed, after which there never is a state.
 func TestWaitsForStateEndWithTheirContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		m := fsmWithReservations(t, 2)
 		if m.Restore(io.NopCloser(io.MultiReader())) == nil {
 			t.Fatal("Restore accepted an empty snapshot, want an error")

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/outcome"
 )
 
@@ -29,7 +30,7 @@ func withProposer(t *testing.T, change func(*Limits), test func(*proposerHarness
 // withProposerAndFSM is withProposer with an additional function that can modify the FSM's configuration.
 func withProposerAndFSM(t *testing.T, changeFSM func(*FSMConfig), change func(*Limits), test func(*proposerHarness)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := newProposerHarness(t, changeFSM, change)
 		r.raft.set(func(f *fakeRaft) { f.autoCommit = true })
 		r.start(1)

@@ -5,12 +5,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/outcome"
 )
 
@@ -37,7 +37,7 @@ const (
 
 func TestProposerUnderRandomFaults(t *testing.T) {
 	for seed := range uint64(4) {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			s := &stressTest{
 				proposerHarness: newProposerHarness(t, nil, func(l *Limits) { l.MaxQueueCommands, l.MaxBatchCommands = 200, 50 }),
 				random:          rand.New(rand.NewPCG(seed, 9)),

@@ -179,7 +179,7 @@ func TestNoTicksWithoutLeadership(t *testing.T) {
 }
 
 func TestTermStartsWithAnEntry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := newProposerHarness(t, nil, nil)
 		r.raft.set(func(f *fakeRaft) { f.rejectWith = raft.ErrLeadershipTransferInProgress })
 		r.start(1)

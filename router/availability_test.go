@@ -3,10 +3,10 @@ package router
 import (
 	"reflect"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -71,7 +71,7 @@ func TestSoldOutIsProven(t *testing.T) {
 // TestSaleWindowUsesLogTime checks that the sale window is compared with log time. The local clock is 27 years
 // behind in this test.
 func TestSaleWindowUsesLogTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 3, func(p *api.PatchSKURequest) {

@@ -2,8 +2,8 @@ package router
 
 import (
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 	"stockade/tests/harness/fakeshards"
@@ -32,7 +32,7 @@ func withActiveShards(count int) func(*Router) {
 
 func TestBroadcastIsReplayedAfterSplit(t *testing.T) {
 	for name, send := range keyedBroadcasts {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			c := newFakeCluster(t, 3)
 			mustCreateSKU(t, c.router(t), "mug", 10)
 			if _, err := send(t, c.router(t, withActiveShards(1))); err != nil {
@@ -48,7 +48,7 @@ func TestBroadcastIsReplayedAfterSplit(t *testing.T) {
 func TestBroadcastNeedsOnlyActiveShards(t *testing.T) {
 	for name, send := range keyedBroadcasts {
 		for active := 1; active <= 3; active++ {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newFakeCluster(t, 3)
 				r := c.router(t, withActiveShards(active))
 				mustCreateSKU(t, r, "mug", 10)

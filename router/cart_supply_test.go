@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/cartplan"
 	"stockade/shard/shardrpc"
@@ -71,7 +71,7 @@ func TestPlainBundleReadsOnlyItsAnchor(t *testing.T) {
 // with the list of components is down. The home shard rejects every attempt immediately.
 func TestUnreadableBundleEndsAtDeadline(t *testing.T) {
 	const maxAttempts = 100
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		mustCreateSKU(t, r, "part", 100)

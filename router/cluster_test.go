@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/diagnose"
 	"stockade/shard/shardrpc"
@@ -43,7 +43,7 @@ func TestCluster(t *testing.T) {
 
 // TestNodesIsCached checks that one read of the nodes serves all requests for a second, and completes even if the
 // first request is canceled.
-func TestNodesIsCached(t *testing.T) { synctest.Test(t, testNodesIsCached) }
+func TestNodesIsCached(t *testing.T) { simtime.Test(t, testNodesIsCached) }
 
 func testNodesIsCached(t *testing.T) {
 	c := newFakeCluster(t, 4)

@@ -11,12 +11,13 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
 // TestCutBatcherSharesReads checks that callers that arrive while the shards are being read share the next batch.
 func TestCutBatcherSharesReads(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var asked []int // The number of SKUs in each batch.
 		var mu sync.Mutex
 		l := &cutBatcher{timeout: shardrpc.DefaultTimeout, fetch: func(ctx context.Context, skus []allocator.SKU) (all []shardrpc.SKUReadResult) {
@@ -58,7 +59,7 @@ func TestCutBatcherSharesReads(t *testing.T) {
 // TestCutBatcherSkipsAbandonedBatches checks that batches without waiting callers are dropped. Otherwise, they
 // would pile up ahead of later callers while a shard does not respond.
 func TestCutBatcherSkipsAbandonedBatches(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
 		l := &cutBatcher{timeout: shardrpc.DefaultTimeout, fetch: func(_ context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 			asked.Add(1)
@@ -82,7 +83,7 @@ func TestCutBatcherSkipsAbandonedBatches(t *testing.T) {
 
 // TestCutBatcherEndsAsyncReadsWithTheirContexts checks the callers of a slow batch, which have no timers of their own.
 func TestCutBatcherEndsAsyncReadsWithTheirContexts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const fetchTime = time.Second
 		var fetches atomic.Int64
 		b := &cutBatcher{timeout: 2 * fetchTime, fetch: func(_ context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {

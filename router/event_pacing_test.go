@@ -7,10 +7,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
@@ -32,7 +32,7 @@ type pacingTest struct {
 
 // runPacingTest creates a backlog, and a number of bytes of events before it.
 func runPacingTest(t *testing.T, earlierBytes, backlogBytes int, test func(x *pacingTest)) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		x := &pacingTest{eventTest: &eventTest{t: t, cluster: newFakeCluster(t, 1)}}
 		x.cluster.RetainEvents(64 << 20)
 		x.router = x.cluster.router(t)

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -61,7 +61,7 @@ func TestReadsOfAHotSKUDoNotGrowWithViews(t *testing.T) {
 		return err
 	}
 	for name, view := range map[string]func(*viewTest) error{"SKU": single("a"), "bundle": single("set"), "list": list} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			v := newViewTest(t, time.Millisecond)
 			putBundle(t, v.Router, "set", api.Component{SKU: "a", Quantity: 2})
 			var views sync.WaitGroup
@@ -83,7 +83,7 @@ func TestReadsOfAHotSKUDoNotGrowWithViews(t *testing.T) {
 
 // TestBuyersShareTheReadOfAHotSKU checks that a reused level gives each buyer the turn that the shards enforce.
 func TestBuyersShareTheReadOfAHotSKU(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		v := newViewTest(t, time.Millisecond)
 		mustCreateSKU(t, v.Router, "shoe", 5, func(p *api.PatchSKURequest) {
 			p.SaleStartsAt = api.TimeOf(v.logTime()) + 1
@@ -111,7 +111,7 @@ func TestBuyersShareTheReadOfAHotSKU(t *testing.T) {
 }
 
 func TestAgeOfAReusedLevelCountsFromBeforeItsRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		v := newViewTest(t, 10*time.Millisecond)
 		sentAt := time.Now()
 		v.crowd("a", 1+minOverlappingViews)
@@ -130,7 +130,7 @@ func TestAgeOfAReusedLevelCountsFromBeforeItsRead(t *testing.T) {
 }
 
 func TestLoneClientSeesItsWrites(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		v := newViewTest(t, time.Microsecond)
 		v.crowd("a", minOverlappingViews) // A page can send a few requests at once.
 		sameSKU := []allocator.SKU{"a", "a", "a", "a", "a", "a"}
@@ -148,7 +148,7 @@ func TestLoneClientSeesItsWrites(t *testing.T) {
 // acknowledged restock.
 func TestRestockOutlastsAReusedSellout(t *testing.T) {
 	for _, sku := range []string{"part", "set"} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			v := newViewTest(t, time.Microsecond)
 			mustCreateSKU(t, v.Router, "part", 0)
 			putBundle(t, v.Router, "set", api.Component{SKU: "part", Quantity: 2})
@@ -166,7 +166,7 @@ func TestRestockOutlastsAReusedSellout(t *testing.T) {
 }
 
 func TestPauseAndResumeOutlastAReusedLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		v := newViewTest(t, time.Microsecond)
 		mustCreateSKU(t, v.Router, "hat", 5)
 		for _, paused := range []bool{true, false} {
@@ -182,7 +182,7 @@ func TestPauseAndResumeOutlastAReusedLevel(t *testing.T) {
 }
 
 func TestHotSKUIsFoundOnceCreated(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		v := newViewTest(t, time.Millisecond)
 		v.crowd("new", 100)
 		mustCreateSKU(t, v.Router, "new", 1)
@@ -194,7 +194,7 @@ func TestHotSKUIsFoundOnceCreated(t *testing.T) {
 
 // TestHotSKUFollowsTheClock checks that a sale opens on time for the views that reuse a level from before.
 func TestHotSKUFollowsTheClock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		v := newViewTest(t, time.Millisecond)
 		readAt := v.logTime()
 		opensAt := readAt.Add(5 * time.Millisecond)
@@ -209,7 +209,7 @@ func TestHotSKUFollowsTheClock(t *testing.T) {
 }
 
 func TestViewedSKUsAreLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := hotSKUs{viewed: make(map[allocator.SKU]*viewedSKU)}
 		for i := range 2 * maxViewedSKUs {
 			_, view := h.beginView(allocator.SKU(fmt.Sprint(i)))

@@ -6,15 +6,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
 func TestClusterChangeIsRetried(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		change := func(members *fakeMembers) error {
 			r := newFakeCluster(t, 1).router(t, func(r *Router) { r.members = members })
 			return r.ChangeCluster(t.Context(), clusterconfig.Change{Op: clusterconfig.Drain, Node: "n1"})
@@ -45,7 +45,7 @@ func (k *keyRecorder) Change(ctx context.Context, change clusterconfig.Change) (
 
 // TestRetriedHandoffHasOneKey checks that the retries of a handoff without a node cannot move the leader again.
 func TestRetriedHandoffHasOneKey(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		members := &keyRecorder{fakeMembers: fakeMembers{resultsToLose: 1}}
 		r := newFakeCluster(t, 1).router(t, func(r *Router) { r.members = members })
 		err := r.ChangeCluster(t.Context(), clusterconfig.Change{Op: clusterconfig.SetPreferredLeader})

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -62,7 +62,7 @@ func TestPauseReportsEffectiveTime(t *testing.T) {
 // TestPauseWaitsForItsMessages checks that a pause takes effect as soon as its messages have arrived and the
 // reused reads have expired, and not before.
 func TestPauseWaitsForItsMessages(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		// The fake cluster's log time stands still, so the router's estimate would jump back at each status poll.
 		r := c.router(t, func(r *Router) { r.logTime = time.Now })
@@ -91,7 +91,7 @@ func TestPauseWaitsForItsMessages(t *testing.T) {
 // batches.
 func TestConcurrentChangesShareReads(t *testing.T) {
 	const changes = 500
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
 		r := c.router(t)
 		for i := range changes {
@@ -126,7 +126,7 @@ func TestConcurrentChangesShareReads(t *testing.T) {
 // TestPauseListsPendingShards checks that the result lists unreachable shards and shards that have not received the
 // change, before the request's deadline.
 func TestPauseListsPendingShards(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 6)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
@@ -161,7 +161,7 @@ func TestPauseListsPendingShards(t *testing.T) {
 // TestOldPolicyInTransit checks that a shard without a bucket does not count as paused. A transfer from before the
 // pause can create an unpaused bucket on a shard that the pause has not reached.
 func TestOldPolicyInTransit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)

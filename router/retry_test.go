@@ -3,14 +3,14 @@ package router
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
 // TestRetryEachContinuesWhileCallsSucceed lets one more call succeed in each attempt. The last call never succeeds.
 func TestRetryEachContinuesWhileCallsSucceed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const last = 3 * maxRetryAttempts
 		attempts := make([]int, last+1)
 		errs := RetryEach(t.Context(), len(attempts), func(_ context.Context, i int) error {

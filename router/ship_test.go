@@ -8,13 +8,14 @@ import (
 	"testing/synctest"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 	"stockade/tests/harness/fakeshards"
 )
 
 func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 1)
 		r := c.router(t)
 		const skus = 3 * maxShipSoldInFlight

@@ -3,8 +3,8 @@ package router
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -24,7 +24,7 @@ func TestCountBySoldOut(t *testing.T) {
 		{"previous release", 1, true, inStock + soldOut + bundles},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newFakeCluster(t, test.shards)
 				c.IgnoresReadHints = test.ignoresHints
 				r := c.router(t)

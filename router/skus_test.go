@@ -7,10 +7,10 @@ import (
 	"maps"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -191,7 +191,7 @@ func TestSoldOutAndUnknown(t *testing.T) {
 // TestInexactCutsAreReadAgain makes the shards' reports inconsistent for a while. The read must wait until they are
 // consistent.
 func TestInexactCutsAreReadAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
@@ -215,7 +215,7 @@ func TestInexactCutsAreReadAgain(t *testing.T) {
 }
 
 func TestReadsNameUnavailableShard(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
@@ -245,7 +245,7 @@ func TestReadsNameUnavailableShard(t *testing.T) {
 // TestAvailableUnits reads the available units of more SKUs than fit one batch. The result must include all shards,
 // and the error must name an unreachable shard.
 func TestAvailableUnits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
 		r := c.router(t)
 		skus, want := []allocator.SKU{"gone"}, map[allocator.SKU]int64{}

@@ -3,10 +3,10 @@ package router
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 )
 
 // An import bases its counts on these figures, so units that are counted twice would corrupt the stock.
@@ -34,7 +34,7 @@ func TestForEachStockCountsMovingUnitsOnce(t *testing.T) {
 
 // After an import, many SKUs are in transit together. One pause for each of them would exceed the deadline.
 func TestForEachStockRepeatsInexactReadsTogether(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const staleReads = 3
 		c := newFakeCluster(t, 2)
 		r := c.router(t)

@@ -3,12 +3,13 @@ package router
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 func TestTimeAdvanceWaitsOnlyForActiveShardsWithoutLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
 		c.SetDown(c.Leader(1), true)
 		for active := 1; active <= 2; active++ {

@@ -13,6 +13,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/overload"
 	"stockade/internal/testutil/overloadtest"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 	"stockade/tests/harness/fakeshards"
@@ -44,7 +45,7 @@ func TestWaitAndDeadline(t *testing.T) {
 		{10 * time.Second, 0, 10 * time.Second, 0},
 	} {
 		for _, batch := range []bool{false, true} {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newFakeCluster(t, 1)
 				r := c.router(t)
 				mustCreateSKU(t, r, "a", 10)
@@ -132,7 +133,7 @@ func waitForDispatch() {
 // TestWaitingRequestsHaveSeparateLimit checks that waiting requests above their own limit are rejected immediately,
 // while other requests are served.
 func TestWaitingRequestsHaveSeparateLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
 		r := c.router(t, func(r *Router) { r.inFlightLimit, r.core.waitLimiter.limit = 1, 3 })
 		mustCreateSKU(t, r, "a", 10)
@@ -171,7 +172,7 @@ func TestWaitingClientDisconnects(t *testing.T) {
 	for _, key := range []string{"", "key"} {
 		for _, batch := range []bool{false, true} {
 			t.Run(fmt.Sprintf("key %q, batch %v", key, batch), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { testWaitingClientDisconnects(t, key, batch) })
+				simtime.Test(t, func(t *testing.T) { testWaitingClientDisconnects(t, key, batch) })
 			})
 		}
 	}
@@ -230,7 +231,7 @@ func TestDisconnectWithdrawsWaitingAttempts(t *testing.T) {
 	anyOf.Lines = []api.Line{{AnyOf: &[]string{"a", "b"}, Quantity: 1}}
 	anyOf.WaitMS = MaxWait.Milliseconds()
 	for attemptCount, request := range map[int]api.ReserveBatchItem{1: waitingRequest(MaxWait, "key"), 2: anyOf} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			c := newFakeCluster(t, 1)
 			r := c.router(t)
 			mustCreateSKU(t, r, "a", 0)
@@ -261,7 +262,7 @@ func TestDisconnectWithdrawsWaitingAttempts(t *testing.T) {
 // TestAbandonedProposalsAreLimited checks that clients that keep disconnecting leave only a limited number of
 // proposals in the wait queues.
 func TestAbandonedProposalsAreLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const limit = 4
 		c := newFakeCluster(t, 1)
 		r := c.router(t, func(r *Router) { r.core.waitLimiter.limit = limit })
@@ -286,7 +287,7 @@ func TestAbandonedProposalsAreLimited(t *testing.T) {
 // TestAbandonedBatchKeepsResults checks that completed items keep their results when the client disconnects, and
 // that the others get an unknown outcome.
 func TestAbandonedBatchKeepsResults(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 2)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", 10)
@@ -312,7 +313,7 @@ func TestAbandonedBatchKeepsResults(t *testing.T) {
 // reported to the client that nothing was applied.
 func TestAbandonedBatchIsNotRetried(t *testing.T) {
 	const items = 10
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 1)
 		r := c.router(t)
 		mustCreateSKU(t, r, "a", items)

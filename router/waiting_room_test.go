@@ -4,10 +4,10 @@ import (
 	"context"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -39,7 +39,7 @@ func TestVisitorAdmission(t *testing.T) {
 
 // TestVisitorsShareReadsOfAllocatedUnits checks that the load on the shards does not grow with the number of visitors.
 func TestVisitorsShareReadsOfAllocatedUnits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 1)
 		r := c.router(t)
 		r.cutReads.fetch = func(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {

@@ -3,11 +3,11 @@ package shard
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 )
 
@@ -38,7 +38,7 @@ func countAlarms(t *testing.T, leader *Node, follower *Node, why string) (sum fl
 // instead. The leader must raise an alarm about that follower, but not about one that is simply down.
 func TestStuckFollowerRaisesAlarm(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 5, 1, func(cfg *Config) { cfg.Replicas = 5 })
 		c.startAll()
 		defer c.stopAll()
@@ -78,7 +78,7 @@ func TestStuckFollowerRaisesAlarm(t *testing.T) {
 // leader must raise an alarm. The follower's node must keep running, because a restart would only make it need
 // another snapshot.
 func TestRepeatedSnapshotsRaiseAlarm(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { keepEntries(cfg, 0) })
 		c.startAll()
 		defer c.stopAll()

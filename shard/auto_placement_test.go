@@ -8,10 +8,10 @@ import (
 	"os"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/shard/cluster/clusterconfig"
 )
@@ -39,7 +39,7 @@ func (c *testCluster) waitForNewPlacement() *clusterconfig.Cluster {
 }
 
 func TestNewClusterSpreadsActiveLeaders(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 6, func(cfg *Config) { cfg.InUse = 3 })
 		c.startAll()
 		defer c.stopAll()
@@ -56,7 +56,7 @@ func TestNewClusterSpreadsActiveLeaders(t *testing.T) {
 
 // TestUpgradeDoesNotPlanAgain restarts the cluster of TestNewClusterSpreadsActiveLeaders at revision 0.
 func TestUpgradeDoesNotPlanAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 6, func(cfg *Config) { cfg.InUse = 3 })
 		defer c.stopAll()
 		c.startWithFirstPlacement()
@@ -70,7 +70,7 @@ func TestUpgradeDoesNotPlanAgain(t *testing.T) {
 }
 
 func TestUpgradeMovesOnlyInactiveShards(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 4, 6, func(cfg *Config) { cfg.InUse = 4 })
 		defer c.stopAll()
 		first := c.startWithFirstPlacement()
@@ -92,7 +92,7 @@ func TestUpgradeMovesOnlyInactiveShards(t *testing.T) {
 // then give a cluster that can be split.
 func TestInactiveShardWithoutQuorumBlocksNothing(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		oneActiveShard := func(cfg *Config) { cfg.InUse = 1 }
 		c := newTestCluster(t, 6, 2, oneActiveShard)
 		defer c.stopAll()
@@ -134,7 +134,7 @@ func TestInactiveShardWithoutQuorumBlocksNothing(t *testing.T) {
 
 // TestInactiveCopyDoesNotMakeBackupIncomplete leaves the inactive shard 1 only in the memory of one node.
 func TestInactiveCopyDoesNotMakeBackupIncomplete(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 6, 2, func(cfg *Config) { cfg.InUse = 1 })
 		defer c.stopAll()
 		c.startWithFirstPlacement()

@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"slices"
 	"testing"
-	"testing/synctest"
 
 	"stockade/allocator"
 	"stockade/internal/testutil/heapsize"
@@ -34,7 +33,7 @@ type restoreProbe struct {
 
 func withRestoreProbe(t *testing.T, activeShards int, test func(*testing.T, *restoreProbe)) {
 	suite.Require(t, suite.Full) // It generates a large state.
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		p := &restoreProbe{t: t}
 		before := heapsize.Live()
 		shop := agedshop.Generate(t, agedshop.Config{Orders: 100_000, ActiveShards: activeShards, Now: futureClock{simtime.Clock{}}.Wall()})

@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
 	"stockade/shard/transport/peerport"
@@ -73,7 +73,7 @@ func TestOneSnapshotSuffices(t *testing.T) {
 }
 
 func testOneSnapshotSuffices(t *testing.T, change func(*Config)) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, change)
 		var delayedWrites atomic.Int64
 		c.configureNode = func(cfg *Config) { cfg.Network = slowSnapshotNetwork{cfg.Network, &delayedWrites} }
@@ -114,7 +114,7 @@ func testOneSnapshotSuffices(t *testing.T, change func(*Config)) {
 // TestSnapshotsFollowTheAmountOfChange also checks that the log reaches back exactly to the previous snapshot. An
 // absent follower needs that much, and an erased buyer must not stay longer.
 func TestSnapshotsFollowTheAmountOfChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, func(cfg *Config) { cfg.Storage.Snapshots.Entries = 5 })
 		c.startAll()
 		defer c.stopAll()
@@ -144,7 +144,7 @@ func TestSnapshotsFollowTheAmountOfChange(t *testing.T) {
 
 // TestInstallationEndsEventSnapshot covers a stuck consumer, whose view would keep a follower's old state in memory.
 func TestInstallationEndsEventSnapshot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { keepEntries(cfg, 0) })
 		c.startAll()
 		defer c.stopAll()
@@ -169,7 +169,7 @@ func TestInstallationEndsEventSnapshot(t *testing.T) {
 
 // TestLeaderReplacesCorruptSnapshot checks that a follower neither loads a corrupt snapshot nor waits for it forever.
 func TestLeaderReplacesCorruptSnapshot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { keepEntries(cfg, 0) })
 		c.startAll()
 		defer c.stopAll()
@@ -191,7 +191,7 @@ func TestLeaderReplacesCorruptSnapshot(t *testing.T) {
 
 // TestIdleLeaderInformsReturningFollower checks that a follower need not wait for Raft's CommitTimeout to become ready.
 func TestIdleLeaderInformsReturningFollower(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const commitTimeout = 10 * time.Second
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Timing.Commit = commitTimeout })
 		c.startAll()

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/cluster/placement"
 	"stockade/shard/shardrpc"
@@ -93,7 +93,7 @@ func (c *testCluster) waitForPlacement() {
 // TestChangeReachesAllNodes checks that all nodes have a change when Change returns, even nodes without a replica
 // of shard 0. A new API token relies on this to work everywhere immediately.
 func TestChangeReachesAllNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 4, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -112,7 +112,7 @@ func TestChangeReachesAllNodes(t *testing.T) {
 // TestAddAndRemoveNodes grows a cluster from one node to five, and then removes two. Each shard must get three
 // replicas once there are three nodes. A removed node must exit and must not start again.
 func TestAddAndRemoveNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const shards = 4
 		var log logBuffer
 		c := newTestCluster(t, 1, shards, func(cfg *Config) {
@@ -162,7 +162,7 @@ func TestAddAndRemoveNodes(t *testing.T) {
 // TestRestartUpdatesZone assigns zones in a rolling restart. The configuration must record them, and no shard may
 // keep two replicas in one zone.
 func TestRestartUpdatesZone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		zones := map[string]string{"n1": "x", "n2": "x", "n3": "y", "n4": "z"}
 		c := newTestCluster(t, len(zones), 4, nil)
 		c.startAll()
@@ -188,7 +188,7 @@ func TestRestartUpdatesZone(t *testing.T) {
 
 // TestLostNodeIsReplaced checks that a node with an empty disk can replace the lost node with the same ID.
 func TestLostNodeIsReplaced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -212,7 +212,7 @@ func TestLostNodeIsReplaced(t *testing.T) {
 // change must still complete within the request timeout, even through a node that must first find the leader of
 // shard 0.
 func TestChangeWithUnresponsiveNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 6, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -243,7 +243,7 @@ func TestChangeWithUnresponsiveNode(t *testing.T) {
 
 // TestDrainedNodeLeadsNothing checks that a drained node gives up all its shards, and leads again after Undrain.
 func TestDrainedNodeLeadsNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 3, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -266,7 +266,7 @@ func TestDrainedNodeLeadsNothing(t *testing.T) {
 // TestUncommittedMembershipIsNotReported checks that a leader does not confirm a removal that may still be undone.
 // The removed replica would delete its data.
 func TestUncommittedMembershipIsNotReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()

@@ -3,16 +3,16 @@ package shard
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 )
 
 // TestClusterSurvivesFailoverAndRestart checks that three nodes keep all committed writes through the loss of the
 // leader and a restart of all nodes.
 func TestClusterSurvivesFailoverAndRestart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -49,7 +49,7 @@ func TestClusterSurvivesFailoverAndRestart(t *testing.T) {
 // TestManyGroups checks that many Raft groups can share one port. Each must elect a leader and accept commands
 // through every node.
 func TestManyGroups(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const shards = 8
 		c := newTestCluster(t, 3, shards, nil)
 		c.startAll()
@@ -69,7 +69,7 @@ func TestManyGroups(t *testing.T) {
 // TestCommitTimeoutDelaysNothing checks that neither commits nor followers wait for Raft's CommitTimeout. The network
 // takes no virtual time, so the test measures only waiting.
 func TestCommitTimeoutDelaysNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()

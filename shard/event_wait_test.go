@@ -2,16 +2,16 @@ package shard
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
 )
 
 // TestReplicaAwaitsEvents checks that a replica holds a request until it has an event, but not longer than MaxEventWait.
 func TestReplicaAwaitsEvents(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()
 		defer c.stopAll()

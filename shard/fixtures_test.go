@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
 	"stockade/shard/cluster/clusterconfig"
@@ -21,7 +21,7 @@ import (
 func TestDataDirFixtures(t *testing.T) {
 	formattest.ForEachVersionFixture(t, "node", func() []byte { return newDataDir(t) }, func(t *testing.T, _ format.Version, b []byte) {
 		for _, snapshots := range []bool{true, false} {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newTestCluster(t, 1, 1, nil)
 				files, err := zip.NewReader(bytes.NewReader(b), int64(len(b)))
 				must(t, err)
@@ -48,7 +48,7 @@ func TestDataDirFixtures(t *testing.T) {
 // newDataDir returns a zipped data directory into which a backup was restored.
 func newDataDir(t *testing.T) []byte {
 	var packed, backup bytes.Buffer
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		small := func(cfg *Config) {
 			cfg.Storage.SegmentSize = testSegment
 			cfg.Storage.Snapshots.Adaptive = false // The log must keep all entries, so that it opens without the snapshot.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
@@ -24,7 +24,7 @@ func TestRemovalWaitsForHandover(t *testing.T) {
 		"stopped": {state: shardrpc.HandoverRunning, stops: true, waits: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				var state atomic.Pointer[shardrpc.HandoverState]
 				state.Store(new(shardrpc.HandoverRunning))
 				c := newTestCluster(t, 4, 1, func(cfg *Config) {

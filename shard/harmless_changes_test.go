@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
 	"stockade/internal/atomicfile"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
@@ -64,7 +64,7 @@ func TestHarmlessChanges(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newTestCluster(t, 3, shards, func(cfg *Config) { cfg.InUse = 1 })
 				clear(c.disks)
 				c.startAll()
@@ -107,7 +107,7 @@ func (c *testCluster) expectSKUAfterRestart(sku string) {
 
 // TestCheckDuringRewrite lets a periodic check find a file that a tool has truncated, and is about to write again.
 func TestCheckDuringRewrite(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		dir, content := t.TempDir(), []byte("{}")
 		path := filepath.Join(dir, "cluster.json")
 		must(t, os.WriteFile(path, content, 0o600))
@@ -124,7 +124,7 @@ func TestCheckDuringRewrite(t *testing.T) {
 
 // TestRepairDuringUpgrade follows the advice of an earlier release to move a replica away, and then starts this release.
 func TestRepairDuringUpgrade(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newClusterOnRealFiles(t, 1)
 		defer c.stopAll()
 		c.waitForLeader(0)
@@ -142,7 +142,7 @@ func TestRepairDuringUpgrade(t *testing.T) {
 
 // TestLostConfigurationDoesNotCondemnTheLog overwrites cluster.json with an older revision on all nodes.
 func TestLostConfigurationDoesNotCondemnTheLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newClusterOnRealFiles(t, 1)
 		defer c.stopAll()
 		leader := c.waitForLeader(0)
@@ -172,7 +172,7 @@ func TestLostConfigurationDoesNotCondemnTheLog(t *testing.T) {
 
 // TestDirectoryComesBack moves all data directories away and back. The nodes must neither exit nor resume, but allow a stop.
 func TestDirectoryComesBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newClusterOnRealFiles(t, 1)
 		defer c.stopAll()
 		c.createSKU(c.waitForLeader(0), 0, "sold")

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
@@ -66,7 +66,7 @@ func (c *historyCluster) hasFirstEvent(name string) bool {
 
 // TestHistoryReturnsAfterLowDiskSpace lets each node in turn delete its whole history.
 func TestHistoryReturnsAfterLowDiskSpace(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := startHistoryCluster(t)
 		defer c.stopAll()
 		for name := range c.nodes {
@@ -92,7 +92,7 @@ func TestHistoryReturnsAfterLowDiskSpace(t *testing.T) {
 // waiting for them.
 func TestHistoryReturnsAfterLongOutageOfLastCopy(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := startHistoryCluster(t)
 		defer c.stopAll()
 		c.stop("n3")

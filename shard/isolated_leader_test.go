@@ -4,11 +4,11 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -33,7 +33,7 @@ func servesStock(t *testing.T, n *Node) bool {
 // TestIsolatedLeaderServesNoStock isolates a leader whose followers have been slow. Such a leader stays in office for
 // longer than they need to elect a successor.
 func TestIsolatedLeaderServesNoStock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var delay atomic.Int64
 		c := newTestCluster(t, 3, 1, nil)
 		c.net = memnet.NewWithLinks(memnet.NewLinks(func() time.Duration { return time.Duration(delay.Load()) }, nil))
@@ -61,7 +61,7 @@ func TestIsolatedLeaderServesNoStock(t *testing.T) {
 
 // TestReadsOfHealthyLeaderWriteNothing checks that the heartbeats of an idle shard suffice to keep the read lease.
 func TestReadsOfHealthyLeaderWriteNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()

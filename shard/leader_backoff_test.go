@@ -3,9 +3,9 @@ package shard
 import (
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/storage/simdisk"
 )
 
@@ -67,7 +67,7 @@ func TestBackoffOfUnfitNodeDoesNotBlockBalancing(t *testing.T) {
 
 // TestSlowDiskCausesNoBackoff slows down the disk of a leader whose next failure would cause the longest backoff.
 func TestSlowDiskCausesNoBackoff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var isSlow atomic.Bool
 		c := newTestCluster(t, 3, 1, nil)
 		for _, name := range []string{"n1", "n2", "n3"} {

@@ -5,15 +5,15 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/platform"
+	"stockade/internal/testutil/simtime"
 )
 
 // TestOverloadPostponesBalancing restarts a node of a saturated cluster. Only a fault may then move leadership.
 func TestOverloadPostponesBalancing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var isSaturated, hasSpareCPU atomic.Bool
 		var log logBuffer
 		c := newTestCluster(t, 3, 3, nil)

@@ -20,6 +20,7 @@ import (
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/memnet"
 	"stockade/internal/testutil/pauses"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/shard/cluster/placement"
@@ -51,7 +52,7 @@ func stallDisk(r *replica) (release func()) {
 // not give up leadership as it would beside faster disks.
 func TestLeaderWithAHungDisk(t *testing.T) {
 	t.Run("without a deadline", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Timing.Write = time.Hour })
 			c.startAll()
 			defer c.stopAll()
@@ -72,7 +73,7 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 		})
 	})
 	t.Run("with a deadline", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			c := newTestCluster(t, 3, 1, nil)
 			c.startAll()
 			defer c.stopAll()
@@ -104,7 +105,7 @@ func TestLeaderWithAHungDisk(t *testing.T) {
 // must be read even while the leader's duties run. Each one cancels the previous term, and only the latest term is
 // led afterwards.
 func TestLeadershipNotificationsNeverBlockRaft(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		l, notices := newLeadership(), make(chan bool)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -170,7 +171,7 @@ func TestReadyMeansApplied(t *testing.T) {
 // TestReadyForOneTerm checks that a replica cannot become ready for a term that has ended, even if it leads a later
 // one.
 func TestReadyForOneTerm(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -233,7 +234,7 @@ func TestBarrierMeansApplied(t *testing.T) {
 
 // TestRemovedReplicaKeepsRunning checks that Raft does not shut down a replica that is removed from its group.
 func TestRemovedReplicaKeepsRunning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -251,7 +252,7 @@ func TestRemovedReplicaKeepsRunning(t *testing.T) {
 
 // TestLeaderIsKnown checks that the status of every node names the leader and the time of its election.
 func TestLeaderIsKnown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
 		start := time.Now()
 		c.startAll()
@@ -325,7 +326,7 @@ func (s *transferSpotter) Write(line []byte) (int, error) {
 // cannot catch up in time. Each attempt pauses sales, so the attempts must become less frequent.
 func TestFailedLeadershipTransfersBackOff(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
 		var log logBuffer
 		var transfers transferSpotter
@@ -356,7 +357,7 @@ func TestFailedLeadershipTransfersBackOff(t *testing.T) {
 // TestSlowResponsesCauseNoElection slows the network until a round trip takes longer than the lease. The leader must
 // not step down until its follower falls silent.
 func TestSlowResponsesCauseNoElection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var delay atomic.Int64
 		c := newTestCluster(t, 3, 1, nil)
 		c.net = memnet.NewWithLinks(memnet.NewLinks(func() time.Duration { return time.Duration(delay.Load()) }, nil))

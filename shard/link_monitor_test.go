@@ -5,11 +5,11 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
 	"stockade/internal/platform"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 )
 
@@ -44,7 +44,7 @@ func (l *lossyLinks) configure(cfg *Config) {
 
 // withLossyLinks runs a test against three nodes, each of which leads one shard.
 func withLossyLinks(t *testing.T, test func(t *testing.T, c *testCluster, links *lossyLinks)) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		links := &lossyLinks{stats: make(map[net.Conn]platform.TCPStats)}
 		c := newTestCluster(t, 3, 3, nil)
 		c.configureNode = links.configure

@@ -6,8 +6,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // logBuffer is an in-memory log that is safe for concurrent use.
@@ -33,7 +34,7 @@ func (b *logBuffer) take() string {
 
 // TestStreamsEndQuietlyAtAStop checks that a stopping node logs no warnings about its closing streams.
 func TestStreamsEndQuietlyAtAStop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var log logBuffer
 		c := newTestCluster(t, 3, 1, func(cfg *Config) {
 			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -54,7 +55,7 @@ func TestStreamsEndQuietlyAtAStop(t *testing.T) {
 // TestLostQuorumIsLoggedOnce checks that one warning names the unreachable nodes and their addresses, and that
 // Raft's messages about the outage stay at debug level.
 func TestLostQuorumIsLoggedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var log logBuffer
 		c := newTestCluster(t, 3, 4, func(cfg *Config) {
 			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelInfo}))
@@ -90,7 +91,7 @@ func TestLostQuorumIsLoggedOnce(t *testing.T) {
 // TestMovedNodeIsLoggedAsUnreachable covers a node that dials its peers from a new address, while they still dial
 // the old one. The peers have a connection to it but cannot send HTTP requests, so they must log a warning.
 func TestMovedNodeIsLoggedAsUnreachable(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var log logBuffer
 		c := newTestCluster(t, 3, 4, func(cfg *Config) {
 			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))

@@ -3,7 +3,6 @@ package shard
 import (
 	"math"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -32,7 +31,7 @@ func (c *testCluster) reportedTimeLags() (seconds []float64) {
 
 // TestTimeLagMetric shifts the wall clocks under an idle shard, starting with the leader's.
 func TestTimeLagMetric(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		clocks := make(map[shardrpc.NodeID]*shiftedClock)
 		for _, p := range c.base.InitialPeers {

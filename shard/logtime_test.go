@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
@@ -16,7 +15,7 @@ import (
 // shard is old, and a restarted follower must not take it for the current time. Both followers restart after two
 // idle minutes, and then the leader stops. The next leader's log time must not be two minutes behind.
 func TestLogTimeOutlivesRestarts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		// Use the unshifted virtual clock, so that log time should equal time.Now.
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Clock = simtime.Clock{} })
 		c.startAll()
@@ -45,7 +44,7 @@ func TestLogTimeOutlivesRestarts(t *testing.T) {
 // node's clocks must be advanced by the time spent waiting. Otherwise, log time would lag permanently after a
 // restart of all nodes.
 func TestFetchedClocksAdvanceWhileWaiting(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Clock = simtime.Clock{} })
 		c.net = slowNetwork(time.Millisecond)
 		c.startAll()
@@ -74,7 +73,7 @@ func TestFetchedClocksAdvanceWhileWaiting(t *testing.T) {
 // TestLogTimeComesBeforeWallClocks checks that a restarted replica prefers the log time of another replica to any
 // wall clock. All wall clocks are an hour ahead of log time.
 func TestLogTimeComesBeforeWallClocks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		wall := &shiftedClock{Clock: simtime.Clock{}}
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Clock = wall })
 		c.startAll()
@@ -101,7 +100,7 @@ func TestLogTimeComesBeforeWallClocks(t *testing.T) {
 // win elections over the connection that n2 dials, but cannot request n2's clock. It must transfer its shards to
 // n2.
 func TestLeaderWithoutLogTimeTransfersLeadership(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const shards = 8
 		c := newTestCluster(t, 3, shards, nil)
 		c.startAll()
@@ -124,7 +123,7 @@ func TestLeaderWithoutLogTimeTransfersLeadership(t *testing.T) {
 // TestIdleFollowerKeepsUpWithLeader checks that the slow rate of a follower's clock does not add up on a shard without
 // entries. In this test, the follower would fall behind by 60 ms.
 func TestIdleFollowerKeepsUpWithLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()

@@ -9,10 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/raftfsm/events"
@@ -119,7 +119,7 @@ func TestLostFileStopsReplicas(t *testing.T) {
 		}, "cluster.json was overwritten"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { testLostFile(t, tt.damage, tt.want) })
+			simtime.Test(t, func(t *testing.T) { testLostFile(t, tt.damage, tt.want) })
 		})
 	}
 }
@@ -165,7 +165,7 @@ func testLostFile(t *testing.T, damage func(t *testing.T, dir, old string), want
 // TestRemovedDirectoryStaysRemoved checks that an operator can move the original directory back. The move would put it
 // inside a directory that the node had created in its place.
 func TestRemovedDirectoryStaysRemoved(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newClusterOnRealFiles(t, 1)
 		defer c.stopAll()
 		leader := c.waitForLeader(0)
@@ -181,7 +181,7 @@ func TestRemovedDirectoryStaysRemoved(t *testing.T) {
 
 // TestOwnDeletionsAreNoLoss lets nodes reuse and delete segments, delete snapshots and remove a replica.
 func TestOwnDeletionsAreNoLoss(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 4, 1, func(cfg *Config) {
 			cfg.Storage.SegmentSize = testSegment
 			keepEntries(cfg, 0)
@@ -210,7 +210,7 @@ func TestOwnDeletionsAreNoLoss(t *testing.T) {
 
 // TestRebuildAfterLostFile follows the advice of a node that has lost a segment and was restarted at once.
 func TestRebuildAfterLostFile(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newClusterOnRealFiles(t, 1)
 		defer c.stopAll()
 		c.createSKU(c.waitForLeader(0), 0, "sold")
@@ -232,7 +232,7 @@ func TestRebuildAfterLostFile(t *testing.T) {
 
 // TestRestartAfterFilesAreBack moves a file out of every data directory, and back again.
 func TestRestartAfterFilesAreBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newClusterOnRealFiles(t, 1)
 		defer c.stopAll()
 		c.createSKU(c.waitForLeader(0), 0, "sold")
@@ -248,7 +248,7 @@ func TestRestartAfterFilesAreBack(t *testing.T) {
 
 // TestFailedWriteAfterLossDoesNotExit makes the log need a new segment before the next check of the files.
 func TestFailedWriteAfterLossDoesNotExit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, func(cfg *Config) { cfg.Storage.SegmentSize = testSegment })
 		clear(c.disks)
 		c.startAll()
@@ -287,7 +287,7 @@ func backUp(t *testing.T, via *Node) (raftfsm.BackupHeader, raftfsm.BackupTotals
 // TestBackupFromMemory removes the data directories sequentially, so that the first node's copy is outdated. Units are
 // transferred between the shards meanwhile.
 func TestBackupFromMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const shards = 3
 		c := newClusterOnRealFiles(t, shards)
 		defer c.stopAll()
@@ -333,7 +333,7 @@ func TestBackupFromMemory(t *testing.T) {
 // TestBackupIncludesUnappliedEntries loses the leader right after it has acknowledged a write, so that the followers do not know
 // that the write is committed.
 func TestBackupIncludesUnappliedEntries(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newClusterOnRealFiles(t, 1)
 		defer c.stopAll()
 		leader := c.waitForLeader(0)
@@ -361,7 +361,7 @@ func (c *testCluster) postponesStop(name string) bool {
 }
 
 func TestStopWaitsForTheLastCopy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newClusterOnRealFiles(t, 1)
 		defer c.stopAll()
 		c.waitForLeader(0)
@@ -393,7 +393,7 @@ func TestStopDoesNotWaitForAnInactiveShard(t *testing.T) {
 
 // TestActiveSegmentRemovedWhileStopped checks that the remaining segments are not mistaken for a complete log.
 func TestActiveSegmentRemovedWhileStopped(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newClusterOnRealFiles(t, 1)
 		defer c.stopAll()
 		for i := range 20 {
@@ -415,7 +415,7 @@ func TestActiveSegmentRemovedWhileStopped(t *testing.T) {
 // TestStoppedReplicaServesNoEvents checks the last step of a read of events that began before the loss. The entries that a
 // stopped replica applies may be uncommitted, so no consumer may receive their events.
 func TestStoppedReplicaServesNoEvents(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newClusterOnRealFiles(t, 1)
 		defer c.stopAll()
 		leader := c.waitForLeader(0)

@@ -6,16 +6,16 @@ import (
 	"math"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
 // TestFullFollowerStopsNewReservations checks that the leader rejects new reservations for as long as a follower is
 // at its memory limit.
 func TestFullFollowerStopsNewReservations(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var used atomic.Uint64
 		c := newTestCluster(t, 3, 1, nil)
 		c.configureNode = func(cfg *Config) {
@@ -54,7 +54,7 @@ func TestFullFollowerStopsNewReservations(t *testing.T) {
 // TestNearlyFullFollowerStopsCatalogGrowth checks that the catalog stops growing while reservations and policy changes
 // are still accepted.
 func TestNearlyFullFollowerStopsCatalogGrowth(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var used atomic.Uint64
 		c := newTestCluster(t, 3, 1, nil)
 		c.configureNode = func(cfg *Config) {
@@ -110,7 +110,7 @@ func TestNearlyFullFollowerStopsCatalogGrowth(t *testing.T) {
 }
 
 func TestStatusReportsSizeOfShard(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()
 		defer c.stopAll()

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
 	"stockade/internal/testutil/pauses"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
@@ -126,7 +126,7 @@ func checkMetrics(t *testing.T, n *Node) {
 }
 
 func TestPortInUse(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		l, err := c.net.Host("n1").Listen("n1")
 		must(t, err)
@@ -167,7 +167,7 @@ func TestConfigIsValidated(t *testing.T) {
 // TestGracefulStop checks that a graceful stop leaves no proposal with an unknown outcome, and transfers leadership
 // so that no election timeout is needed.
 func TestGracefulStop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 4, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -202,7 +202,7 @@ func TestGracefulStop(t *testing.T) {
 // TestStopWhileForming checks that a node can start again after it was stopped while waiting for the other initial
 // nodes.
 func TestStopWhileForming(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 2, 1, nil)
 		ctx, cancel := context.WithCancel(context.Background())
 		time.AfterFunc(time.Second, cancel)
@@ -218,7 +218,7 @@ func TestStopWhileForming(t *testing.T) {
 // TestMoreNodesThanReplicas checks that each shard is on only three of five nodes, and is reachable through all
 // five.
 func TestMoreNodesThanReplicas(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const shards = 5
 		c := newTestCluster(t, 5, shards, nil)
 		c.startAll()
@@ -243,7 +243,7 @@ func TestMoreNodesThanReplicas(t *testing.T) {
 // TestCorruptWAL checks that a node with a corrupt write-ahead log does not start, and that it rebuilds all
 // replicas after the log is moved away.
 func TestCorruptWAL(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -279,7 +279,7 @@ func TestCorruptWAL(t *testing.T) {
 // TestFatalIsReportedOnce checks that a state machine error stops the node and is saved, and that later errors are
 // dropped.
 func TestFatalIsReportedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -304,7 +304,7 @@ func TestFatalIsReportedOnce(t *testing.T) {
 // TestFailedNodeClosesAtOnce checks that Close does not wait after a failed write. A leadership transfer would
 // never finish, because Raft's main goroutine has exited.
 func TestFailedNodeClosesAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/cluster/placement"
 	"stockade/shard/shardrpc"
@@ -44,7 +44,7 @@ func TestWaitingMoveKeepsZones(t *testing.T) {
 		"n4": {"n1", "n5", "n6"},
 		"n6": {"n3", "n4", "n5"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			c := splitWithStoppedNodes(t, stopped)
 			voters := slices.Sorted(slices.Values(c.waitForLeader(1).replica(1).Voters()))
 			if !slices.Equal(voters, want) {
@@ -57,7 +57,7 @@ func TestWaitingMoveKeepsZones(t *testing.T) {
 // TestMoveContinuesWithoutLeadersSuccessor stops a new voter before the leader in its zone can hand over to it. The other
 // newcomers return only afterward, so that it is the only new voter.
 func TestMoveContinuesWithoutLeadersSuccessor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := startSplitWithStoppedNodes(t, "n4", "n5", "n6")
 		successor := map[shardrpc.NodeID]string{"n1": "n4", "n2": "n5", "n3": "n6"}[c.waitForLeader(1).ID()]
 		voters := func() []shardrpc.NodeID { return slices.Sorted(slices.Values(c.waitForLeader(1).replica(1).Voters())) }
@@ -77,7 +77,7 @@ func TestMoveContinuesWithoutLeadersSuccessor(t *testing.T) {
 }
 
 func TestOldReplicaAwaitsBackfillDespiteUnreachableNonvoter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -105,7 +105,7 @@ func TestOldReplicaAwaitsBackfillDespiteUnreachableNonvoter(t *testing.T) {
 // TestWaitingMoveDoesNotBlockDrain drains a leader whose followers must all leave the group too.
 func TestWaitingMoveDoesNotBlockDrain(t *testing.T) {
 	for _, stopped := range [][]string{{"n5", "n6"}, {"n4", "n5", "n6"}} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			c := splitWithStoppedNodes(t, stopped...)
 			drained := c.waitForLeader(1)
 			must(t, c.changeCluster(clusterconfig.Drain, string(drained.ID())))

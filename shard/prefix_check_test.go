@@ -4,17 +4,17 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
 // withLeaderOfTwoSKUs runs f with the settled leader of a cluster that has 100 units each of shop:a and other:a.
 func withLeaderOfTwoSKUs(t *testing.T, f func(t *testing.T, c *testCluster, leader *Node)) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.net = memnet.NewWithLinks(memnet.NewLinks(func() time.Duration { return 0 }, nil))
 		defer c.net.Links().WaitConnsClosed()

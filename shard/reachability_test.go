@@ -2,16 +2,16 @@ package shard
 
 import (
 	"testing"
-	"testing/synctest"
 
 	"stockade/allocator"
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 )
 
 // TestFullyConnectedNodeLeadsDuringPartialPartition cuts the link between n1 and n2. Node n3, which reaches both,
 // must lead all shards until the link works again.
 func TestFullyConnectedNodeLeadsDuringPartialPartition(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 3, nil)
 		c.net = slowNetwork(0)
 		c.startAll()

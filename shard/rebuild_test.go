@@ -4,9 +4,9 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 )
 
@@ -27,7 +27,7 @@ func (c *testCluster) isRebuilding(name string) bool {
 // TestReplicaIsRebuilt checks that a replica whose directory was moved away receives all data again, and then
 // votes.
 func TestReplicaIsRebuilt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -55,7 +55,7 @@ func TestReplicaIsRebuilt(t *testing.T) {
 // TestReplicaIsRebuiltOnAnIdleShard checks that a replica that was rebuilt from a snapshot votes again, even if no
 // entry follows the snapshot.
 func TestReplicaIsRebuiltOnAnIdleShard(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) {
 			keepEntries(cfg, 0)
 		})
@@ -80,7 +80,7 @@ func TestReplicaIsRebuiltOnAnIdleShard(t *testing.T) {
 // Only n1 and n2 have "b". Then n1 goes down and n2 loses its replica. If n2 voted, n3 would be elected and "b"
 // would be lost.
 func TestEmptyReplicaDoesNotVote(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()

@@ -2,16 +2,17 @@ package shard
 
 import (
 	"testing"
-	"testing/synctest"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestNoLagMetricForUnseenFollower checks that a restarted leader reports no lag for a follower that is down. The
 // lag is unknown, and would otherwise appear to be the whole log.
 func TestNoLagMetricForUnseenFollower(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.configureNode = func(cfg *Config) { cfg.Metrics = prometheus.NewRegistry() }
 		c.startAll()

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 	"stockade/shard/backup"
 )
@@ -31,7 +31,7 @@ func (h phaseHook) Handle(_ context.Context, record slog.Record) error {
 }
 
 func TestRestoreSurvivesLeaderChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		old := newTestCluster(t, 1, 2, nil)
 		old.startAll()
 		sku := skuAnchoredOn(1, 2, "sku")
@@ -61,7 +61,7 @@ func TestRestoreSurvivesLeaderChange(t *testing.T) {
 
 // TestClosedShardIsIdle checks that a shard that a restore has closed neither grows its log nor follows a new placement.
 func TestClosedShardIsIdle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
 		c.startAll()
 		defer c.stopAll()

@@ -3,15 +3,15 @@ package shard
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 )
 
 // TestReturningNodeLearnsMembersFromStrangers starts a node when none of the members that it knows is running.
 func TestReturningNodeLearnsMembersFromStrangers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 3, nil)
 		c.startAll()
 		defer c.stopAll()

@@ -7,20 +7,20 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/platform"
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/storage/wal"
 )
 
 // TestCloseDoesNotWaitForDials closes a node while it dials peers that drop all packets. Such a dial would take
 // seconds to time out.
 func TestCloseDoesNotWaitForDials(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.net = memnet.NewWithLinks(memnet.NewLinks(func() time.Duration { return time.Millisecond }, nil))
 		c.startAll()
@@ -47,7 +47,7 @@ func TestCloseDoesNotWaitForDials(t *testing.T) {
 
 // TestCloseReportsHungDisk checks that Close times out while the disk hangs, and that its error names the disk.
 func TestCloseReportsHungDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -84,7 +84,7 @@ func isDirLocked(t *testing.T, dir string) bool {
 
 // TestCloseReportsHungLog closes a node whose replicas stop in time, while a write to their log never returns.
 func TestCloseReportsHungLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()
 		n := c.waitForLeader(0)
@@ -118,7 +118,7 @@ func TestCloseReportsHungLog(t *testing.T) {
 func TestHealthyNodeClosesAfterDeadline(t *testing.T) {
 	for _, timeout := range []time.Duration{0, time.Second, 5 * time.Second} {
 		t.Run(timeout.String(), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newTestCluster(t, 3, 1, nil)
 				c.startAll()
 				defer c.stopAll()
@@ -161,7 +161,7 @@ func (d *hungSpaceDisk) Space(dir string) (free, total uint64, err error) {
 
 // TestCloseDoesNotWaitForEventRetention closes a node while the check of the event history's limits hangs.
 func TestCloseDoesNotWaitForEventRetention(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		disk := &hungSpaceDisk{Files: c.disks["n1"], released: make(chan struct{})}
 		c.configureNode = func(cfg *Config) { cfg.Files = disk }
@@ -181,7 +181,7 @@ func TestCloseDoesNotWaitForEventRetention(t *testing.T) {
 // TestCloseStopsStartingReplica covers a new replica that finishes its start only after Close has timed out. The
 // write-ahead log must stay open for it, and the replica must then stop.
 func TestCloseStopsStartingReplica(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()
 		n := c.waitForLeader(0)
@@ -206,7 +206,7 @@ func TestCloseStopsStartingReplica(t *testing.T) {
 
 // TestCloseEndsWithItsContext closes a node with a goroutine that ignores the shutdown.
 func TestCloseEndsWithItsContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()
 		n := c.waitForLeader(0)

@@ -4,11 +4,11 @@ import (
 	"context"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/storage/simdisk"
 	"stockade/shard/storage/wal"
@@ -17,7 +17,7 @@ import (
 // TestVoteResponseWaitsForTerm checks that a replica does not respond before a term from a vote request is on disk.
 // The term is normally written together with the vote, but here the vote is denied.
 func TestVoteResponseWaitsForTerm(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -47,7 +47,7 @@ func TestVoteResponseWaitsForTerm(t *testing.T) {
 // TestSlowFollowerKeepsUp checks that a follower with a slow disk builds up no backlog. After a failover, the shard
 // would be unavailable until the follower has stored that backlog.
 func TestSlowFollowerKeepsUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.disks["n3"] = simdisk.New(1, func() time.Duration { return 500 * time.Millisecond })
 		c.startAll()
@@ -69,7 +69,7 @@ func TestSlowFollowerKeepsUp(t *testing.T) {
 }
 
 func TestStatusDescribesIdleNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const fsync, delay = 3 * time.Millisecond, 5 * time.Millisecond
 		c := newTestCluster(t, 2, 1, nil)
 		c.net = slowNetwork(delay)
@@ -89,7 +89,7 @@ func TestStatusDescribesIdleNode(t *testing.T) {
 }
 
 func TestPeersLearnOfFullDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()

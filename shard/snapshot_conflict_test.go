@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 )
 
@@ -15,7 +15,7 @@ import (
 // log ends either at or after that index.
 func TestSnapshotConflictingWithLogStopsNode(t *testing.T) {
 	for _, beyond := range []uint64{0, 10} {
-		t.Run(fmt.Sprintf("%d entries beyond", beyond), func(t *testing.T) { synctest.Test(t, conflictCase{beyond}.run) })
+		t.Run(fmt.Sprintf("%d entries beyond", beyond), func(t *testing.T) { simtime.Test(t, conflictCase{beyond}.run) })
 	}
 }
 

@@ -8,12 +8,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/internal/atomicfile"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
@@ -56,7 +56,7 @@ func newClusterWithSnapshots(t *testing.T) *testCluster {
 }
 
 func TestSnapshotsAreUsed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newClusterWithSnapshots(t)
 		c.startAll()
 		defer c.stopAll()
@@ -80,7 +80,7 @@ func (r slowRegisterer) MustRegister(collectors ...prometheus.Collector) {
 // TestDamagedSnapshot checks that a node with a corrupt snapshot does not start, and writes nothing while it takes
 // seconds to find that out.
 func TestDamagedSnapshot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newClusterWithSnapshots(t)
 		newest := listSnapshots(t, c.config("n1"))[1]
 		corruptByte(t, filepath.Join(newest, "state.bin"), 0.5)
@@ -102,7 +102,7 @@ func corruptByte(t *testing.T, path string, fraction float64) {
 // TestForeignSnapshotIsRejected gives a node a snapshot of another cluster, which has a valid checksum. The state
 // machine must reject it, and Raft must not fall back to an older state.
 func TestForeignSnapshotIsRejected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c, other := newClusterWithSnapshots(t), newClusterWithSnapshots(t)
 		all, foreign := listSnapshots(t, c.config("n1")), listSnapshots(t, other.config("n1"))
 		from := foreign[len(foreign)-1]
@@ -118,7 +118,7 @@ func TestForeignSnapshotIsRejected(t *testing.T) {
 // TestFollowerCatchesUpBySnapshot checks that a follower receives a snapshot if the leader's log no longer has the
 // entries that it lacks.
 func TestFollowerCatchesUpBySnapshot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) {
 			keepEntries(cfg, 2)
 		})

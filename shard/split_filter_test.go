@@ -3,16 +3,16 @@ package shard
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 )
 
 // TestSplitFilterIsReplaced checks that a node reads a filter after a split, after a restore and when its filter is
 // old, and at no other time.
 func TestSplitFilterIsReplaced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		cluster := &clusterconfig.Cluster{HashSecret: "own"}
 		reads := byte(0)
 		cache := &splitFilterCache{

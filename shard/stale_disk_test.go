@@ -7,9 +7,9 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 )
 
@@ -38,7 +38,7 @@ type divergenceCase struct {
 }
 
 func testQuorumFromStaleDisks(t *testing.T, other divergenceCase) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { keepEntries(cfg, 0) })
 		clear(c.disks) // Use real files, which can be copied.
 		c.startAll()
@@ -90,7 +90,7 @@ func testQuorumFromStaleDisks(t *testing.T, other divergenceCase) {
 // acknowledged, is running. If n1 is isolated before n3 has caught up, n3 and the outdated n2 must not elect a
 // leader.
 func TestStaleDiskIsDetectedByPeer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var log logBuffer
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 		clear(c.disks)

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/transport/peerport"
 )
@@ -74,7 +74,7 @@ func assertContains(t *testing.T, text string, want ...string) {
 // TestConflictingSettingsPreventBootstrap checks that all nodes report conflicting settings, and can form the
 // cluster once the settings match.
 func TestConflictingSettingsPreventBootstrap(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 2, 4, nil)
 		other := c.config("n2")
 		other.Retention = time.Hour
@@ -90,7 +90,7 @@ func TestConflictingSettingsPreventBootstrap(t *testing.T) {
 // TestRestartWithChangedAddresses checks that a restart may omit the list of initial nodes, or supply new addresses
 // in it.
 func TestRestartWithChangedAddresses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		c.createSKU(c.waitForLeader(0), 0, "a")
@@ -129,7 +129,7 @@ func (n natNetwork) Dial(ctx context.Context, node, addr string) (net.Conn, erro
 // TestNodeBehindNAT checks that a node behind NAT reports the address that the other nodes know, and not its listen
 // address.
 func TestNodeBehindNAT(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
@@ -149,7 +149,7 @@ func TestNodeBehindNAT(t *testing.T) {
 // TestDirectoryOfAnotherCluster starts a node with the data directory of another cluster that has the same node
 // IDs. That node must exit with an explanation, and the other nodes must keep running.
 func TestDirectoryOfAnotherCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		other := newTestCluster(t, 3, 1, nil)
 		other.startAll()
 		other.stopAll()

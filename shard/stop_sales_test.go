@@ -2,9 +2,9 @@ package shard
 
 import (
 	"testing"
-	"testing/synctest"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 )
 
@@ -12,7 +12,7 @@ import (
 // before it informs the shards. A leader must apply the stop before the next reservation, and an idle shard must
 // resume by itself.
 func TestShardsFollowSalesStateInConfig(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 2, nil)
 		c.startAll()
 		defer c.stopAll()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/shard/shardrpc"
 )
@@ -48,7 +49,7 @@ func TestStuckLeadershipTransferChild(t *testing.T) {
 	if name == "" {
 		t.Skip("runs only as a child of TestStuckLeadershipTransfer")
 	}
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		defer func() { // The goroutines of the transfer never exit.
 			if t.Failed() {
 				os.Exit(1)

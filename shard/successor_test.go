@@ -9,9 +9,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/cluster/placement"
 	"stockade/shard/shardrpc"
@@ -56,7 +56,7 @@ func withSettledShard(t *testing.T, test func(t *testing.T, c *testCluster, host
 
 // withSettledShards is like withSettledShard for any number of active shards. hosts belongs to shard 0.
 func withSettledShards(t *testing.T, shards int, test func(t *testing.T, c *testCluster, hosts []string, log *logBuffer)) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		log := new(logBuffer)
 		c := newTestCluster(t, 3, shards, func(cfg *Config) {
 			cfg.InUse = shards
@@ -191,7 +191,7 @@ func TestLeaderThatCannotDialIsDrained(t *testing.T) {
 // leadership if it cannot open connections.
 func TestBusyLeaderHandsOver(t *testing.T) {
 	for _, aheadCannotDial := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			var latencies sync.Map // By node. The default is a millisecond.
 			c := newTestCluster(t, 3, 1, func(*Config) {})
 			for name := range c.disks {
@@ -233,7 +233,7 @@ func TestBusyLeaderHandsOver(t *testing.T) {
 }
 
 func TestSlowLeaderSkipsNodeThatCannotDial(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var slowNode atomic.Value
 		var log logBuffer
 		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })

@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
 	"stockade/internal/certs"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
@@ -98,7 +98,7 @@ func checkPeerPortAuthorization(t *testing.T, c *testCluster, certsByName map[st
 // TestNodeIdentityRequiresMatchingCertificate runs a cluster over TLS. No process may act as a node without that
 // node's certificate, either while the cluster forms or afterwards.
 func TestNodeIdentityRequiresMatchingCertificate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "certs")
 		ca, err := certs.CreateAuthority(dir)
 		must(t, err)

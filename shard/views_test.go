@@ -4,15 +4,15 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
 // TestSlowReaderGivesWayToSales changes the memory usage while a consumer is stuck in an event snapshot.
 func TestSlowReaderGivesWayToSales(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var usedPercent atomic.Int64
 		c := newTestCluster(t, 1, 1, func(cfg *Config) {
 			cfg.MemoryUsedRatio = func() float64 { return float64(usedPercent.Load()) / 100 }

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 )
 
 const year = 365 * 24 * time.Hour
@@ -125,7 +126,7 @@ func (p *testPort) connect(t *testing.T, from *Certs, node string) (near, far ne
 
 // TestPeerPortAuthentication connects to the peer port of node b with various certificates and expected node names.
 func TestPeerPortAuthentication(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		ours, others := newTestAuthority(t), newTestAuthority(t)
 		short, err := ours.Issue(Member{Name: "short"}, time.Hour)
 		check(t, err)
@@ -173,7 +174,7 @@ func TestPeerPortAuthentication(t *testing.T) {
 
 // TestHTTPPortClients connects to an HTTP port with and without client certificates.
 func TestHTTPPortClients(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		ours, others := newTestAuthority(t), newTestAuthority(t)
 		short, err := ours.Issue(Member{Name: "short"}, time.Hour)
 		check(t, err)
@@ -228,7 +229,7 @@ func TestHTTPPortClients(t *testing.T) {
 // TestIdleClientsDoNotBlockOthers opens thousands of idle connections and one without TLS, and checks that a node
 // can still connect. At the handshake limit, the node takes the slot of an idle connection.
 func TestIdleClientsDoNotBlockOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		a := newTestAuthority(t)
 		p, shut := listen(t, openMember(t, a, "b"), HTTPPort)
 		defer shut()
@@ -292,7 +293,7 @@ func (c *recordingConn) Write(b []byte) (int, error) {
 // TestInvalidHandshakesAreRejected checks that malformed handshakes, and the replay of a valid one, are rejected
 // and reported.
 func TestInvalidHandshakesAreRejected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		a := newTestAuthority(t)
 		for _, kind := range []PortKind{PeerPort, HTTPPort} {
 			p, shut := listen(t, openMember(t, a, "b"), kind)
@@ -331,7 +332,7 @@ func TestInvalidHandshakesAreRejected(t *testing.T) {
 // TestCARotation replaces the CA in the three steps that an operator takes. Node a reloads its files last in each
 // step, and must be able to connect throughout.
 func TestCARotation(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		ca := newTestAuthority(t)
 		a, b := openMember(t, ca, "a"), openMember(t, ca, "b")
 		first := openMember(t, ca, "a") // never reloaded
@@ -405,7 +406,7 @@ func TestInvalidFilesAreRejected(t *testing.T) {
 // TestMigrationToTLS checks that a port that allows plaintext accepts connections with and without TLS. It also
 // checks that a dialer distinguishes a node without TLS from a node with the wrong certificate.
 func TestMigrationToTLS(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		ca := newTestAuthority(t)
 		both, err := Open(filepath.Join(ca.dir, "b"), true)
 		check(t, err)

@@ -4,15 +4,15 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/testutil/companyca"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testfile"
 )
 
 func TestExpiryCoversWholeChain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		root := companyca.NewRoot(t, "root")
 		shortLived := root.NewIntermediate("short-lived", time.Hour)
 		for _, tt := range []struct {

@@ -15,6 +15,7 @@ import (
 
 	"stockade/internal/connlimit"
 	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/simtime"
 )
 
 // fakeCPU describes a process that constantly uses a share of its cores. Each step of a handshake takes stepCost.
@@ -34,7 +35,7 @@ func TestHandshakeShare(t *testing.T) {
 	for _, cores := range []float64{0.25, 1, 2, 16} {
 		for _, row := range []struct{ otherWork, want float64 }{{0, 0.9}, {0.5, 0.4}, {1, 0.2}} {
 			t.Run(fmt.Sprintf("%v cores, %v busy", cores, row.otherWork), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				simtime.Test(t, func(t *testing.T) {
 					var used, running atomic.Int64
 					cpu := fakeCPU(cores, row.otherWork, 0)
 					otherTime := cpu.processTime
@@ -72,7 +73,7 @@ func TestHandshakeShare(t *testing.T) {
 }
 
 func TestNewestHandshakeGoesFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		s := handshakeScheduler{budget: newCPUBudget(fakeCPU(1, 0, 0))}
 		var order []int
 		for i := range 4 {
@@ -95,7 +96,7 @@ func TestNewestHandshakeGoesFirst(t *testing.T) {
 
 // TestExhaustedPortDoesNotBlockOthers uses up the budget of one port of a saturated process.
 func TestExhaustedPortDoesNotBlockOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		a := newTestAuthority(t)
 		client, server := openMember(t, a, "a"), openMember(t, a, "b")
 		server.cpu = fakeCPU(1, 1, 2*time.Second)
@@ -138,7 +139,7 @@ func sendOnlyClientHello(t *testing.T, c net.Conn) {
 }
 
 func TestStalledHandshakeHoldsNoCore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		a := newTestAuthority(t)
 		p, shut := listen(t, openMember(t, a, "b"), HTTPPort)
 		defer shut()

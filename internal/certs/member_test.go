@@ -3,9 +3,9 @@ package certs
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 
 	"stockade/internal/testutil/companyca"
+	"stockade/internal/testutil/simtime"
 )
 
 // openIssued returns the certificates of a process whose certificate has the given name.
@@ -21,7 +21,7 @@ func openIssued(t *testing.T, ca *companyca.CA, name string) *Certs {
 }
 
 func TestPeerPortAdmitsOnlyMembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		root := companyca.NewRoot(t, "root")
 		port, shut := listen(t, openIssued(t, root, "b.node.stockade"), PeerPort)
 		defer shut()

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestHintsOrderHandshakes lets three handshakes wait at a saturated process.
@@ -19,7 +21,7 @@ func TestHintsOrderHandshakes(t *testing.T) {
 		"additional connections go last in order": {[3][]string{additional, nil, additional}, []int{1, 0, 2}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				a := newTestAuthority(t)
 				client, server := openMember(t, a, "a"), openMember(t, a, "b")
 				server.cpu = fakeCPU(1, 1, 30*time.Millisecond)

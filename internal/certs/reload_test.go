@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -21,7 +21,7 @@ func copyCertificate(t *testing.T, ca *Authority, from, to string) {
 }
 
 func TestNodeKeepsItsCertificateUntilItExpires(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		ca := newTestAuthority(t)
 		_, err := ca.Issue(Member{Name: "a"}, time.Hour)
 		check(t, err)
@@ -42,7 +42,7 @@ func TestNodeKeepsItsCertificateUntilItExpires(t *testing.T) {
 }
 
 func TestReloadOfExpiredCertificateRepeatsItsError(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		ca := newTestAuthority(t)
 		a := openMember(t, ca, "a")
 		_, err := ca.Issue(Member{Name: "a"}, time.Hour)

@@ -7,11 +7,13 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestEachEntryExpiresOnce adds entries with unordered deadlines, and checks when they expire.
 func TestEachEntryExpiresOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		start := time.Now()
 		var mu sync.Mutex // guards p, as its owner's would
 		var p *Set[int]
@@ -75,7 +77,7 @@ func TestStaleAndUnknownIDsTakeNothing(t *testing.T) {
 }
 
 func TestClearStopsTheTimer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		fired := false
 		p := New[int](func() { fired = true })
 		p.Add(time.Now().Add(time.Second), 7)

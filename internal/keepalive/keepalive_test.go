@@ -5,15 +5,15 @@ import (
 	"net"
 	"net/http"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 )
 
 // Requests that time out leave their HTTP/2 connection open, so only a ping can reveal that it is dead.
 func TestTransportReplacesSilentHTTP2Connection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		listener, err := network.Host("receiver:80").Listen("receiver:80")
 		if err != nil {

@@ -7,15 +7,16 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 func TestPieceWriterWaitsAfterEveryPiece(t *testing.T) {
 	content := make([]byte, 3*PieceBytes+100)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content) // It cannot fail.
 	for _, writeBytes := range []int{1000, PieceBytes, PieceBytes + 1, len(content)} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			var file bytes.Buffer
 			var waitedAt []int
 			w := NewPieceWriter(&file, func() error {
@@ -39,7 +40,7 @@ func TestPieceWriterWaitsAfterEveryPiece(t *testing.T) {
 
 func TestPieceWriterLimitsItsWaitsOnSlowDisk(t *testing.T) {
 	for wait, wantWaitsPerSpan := range map[time.Duration]int{20 * time.Millisecond: 64, 500 * time.Millisecond: 7} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			waits := 0
 			w := NewPieceWriter(io.Discard, func() error {
 				waits++

@@ -6,13 +6,14 @@ import (
 	"log/slog"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestOneLineForEachSource checks that a source is logged once per hour, and that the number of sources is limited.
 func TestOneLineForEachSource(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var text bytes.Buffer
 		log := NewLog(slog.New(slog.NewTextHandler(&text, nil)))
 		lines := func(want int) {

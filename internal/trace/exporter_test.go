@@ -14,6 +14,8 @@ import (
 
 	collectorpb "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
 	"google.golang.org/protobuf/proto"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // fakeReceiver returns the given responses in turn, and then 200. A nil response is a broken connection.
@@ -79,7 +81,7 @@ func (f *fakeReceiver) spansAfter(d time.Duration) []int {
 
 func TestOnlyTemporaryFailuresAreRetried(t *testing.T) {
 	for status, want := range map[int]int{0: 2, 429: 2, 502: 2, 503: 2, 504: 2, 200: 1, 400: 1, 401: 1, 500: 1} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			f := &fakeReceiver{responses: []*http.Response{nil}}
 			if status != 0 {
 				f.responses[0] = newResponse(status, nil)
@@ -93,7 +95,7 @@ func TestOnlyTemporaryFailuresAreRetried(t *testing.T) {
 }
 
 func TestRetryWaitsAndStaysBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		f := &fakeReceiver{responses: []*http.Response{newResponse(http.StatusServiceUnavailable, nil, "Retry-After", "60")}}
 		e := f.exportOneSpan("http://collector")
 		f.spansAfter(2 * batchInterval)
@@ -144,7 +146,7 @@ func TestReceiverPath(t *testing.T) {
 }
 
 func TestOverflowDuringOutageIsLogged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		f := &fakeReceiver{responses: []*http.Response{nil, nil, nil}}
 		e := f.exportOneSpan("http://collector")
 		f.spansAfter(batchInterval)

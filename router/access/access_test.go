@@ -3,9 +3,9 @@ package access
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 )
 
@@ -76,7 +76,7 @@ func TestRolesAndSKUs(t *testing.T) {
 
 // TestRateLimit checks that a token may use one second's quota in a burst, and that each item of a batch counts.
 func TestRateLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		cluster, secrets := newTestCluster()
 		c := New(func() *clusterconfig.Cluster { return cluster }, false)
 		take := func() (q Quota) {

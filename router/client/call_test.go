@@ -5,15 +5,15 @@ import (
 	"errors"
 	"net/http"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
 // TestUnsentRetryKeepsTheLastProblem lets the deadline pass between the backoff and the sending of a retry.
 func TestUnsentRetryKeepsTheLastProblem(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c, err := New(Config{Nodes: []string{"http://node.invalid"}, FixedNodes: true})
 		if err != nil {
 			t.Fatal(err)

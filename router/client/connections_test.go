@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
@@ -68,7 +69,7 @@ func (n *slowTLSNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // run runs a test in virtual time, with a client that reaches the node through its default transport.
 func (n *slowTLSNode) run(t *testing.T, test func(t *testing.T, c *Client)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const address = "example.com:1" // The test certificate has this name. The network is in memory.
 		network := memnet.New()
 		listener, err := network.Host("node").Listen(address)

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/testutil/simtime"
@@ -197,7 +196,7 @@ func failFirst(replies ...fakeReply) func(*fakeRequest) fakeReply {
 // runInVirtualTime runs a test in virtual time, with a client that is connected to the fake nodes.
 func runInVirtualTime(t *testing.T, cfg Config, f *fakeNodes, test func(t *testing.T, c *Client)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		cfg.HTTP = &http.Client{Transport: f}
 		if cfg.Nodes == nil {
 			cfg.Nodes = []string{"n1:1"}

@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -35,7 +35,7 @@ func (n *nodesWithOneStarting) RoundTrip(r *http.Request) (*http.Response, error
 // reserveWhileNodeStarts sends one call after another, and returns how many requests the starting node received.
 func reserveWhileNodeStarts(t *testing.T, calls int, delay time.Duration) int64 {
 	nodes := &nodesWithOneStarting{delay: delay, others: fakeNodes{reply: replyReserved}}
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c, err := New(Config{Nodes: threeNodes, FixedNodes: true, HTTP: &http.Client{Transport: nodes}})
 		if err != nil {
 			t.Fatal(err)

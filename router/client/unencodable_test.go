@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -70,7 +71,7 @@ func TestUnencodableCallFailsAlone(t *testing.T) {
 // TestMalformedAddressIsInvalid uses addresses that New accepts, but for which net/http cannot make a request.
 func TestMalformedAddressIsInvalid(t *testing.T) {
 	for _, address := range []string{"127.0.0.1:84000", "[::1%25zz]:84000"} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			c, err := New(Config{Nodes: []string{address}, FixedNodes: true})
 			if err != nil {
 				t.Fatal(err)

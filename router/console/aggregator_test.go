@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -89,7 +90,7 @@ func (*fakeRouter) Stock(_ context.Context, sku string, _ bool) (s router.Stock,
 // TestAggregator runs a sale on two nodes. A viewer that connects later must get the sum of both nodes for each second,
 // and concurrent viewers must share one query.
 func TestAggregator(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		stop := make(chan struct{})
 		defer close(stop)
 		var sells [2]fakeCounters
@@ -143,7 +144,7 @@ func TestAggregator(t *testing.T) {
 
 // TestQuietSKUKeepsItsLastLevels opens the page of a SKU that was last sampled some seconds ago.
 func TestQuietSKUKeepsItsLastLevels(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		agg := &Aggregator{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil }}
 		lastSale := []api.BusySKU{{SKU: "hat", Sums: api.Sums{OnHand: 7}}}
 		for _, skus := range [][]api.BusySKU{nil, lastSale, nil, nil, nil} {
@@ -306,7 +307,7 @@ func (*probingRouter) Cluster(ctx context.Context) (api.Cluster, error) {
 
 // TestDisconnectDoesNotAffectOtherViewers disconnects the viewer whose query the other viewers share.
 func TestDisconnectDoesNotAffectOtherViewers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		agg := &Aggregator{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil }}
 		disconnected, disconnect := context.WithCancel(t.Context())
 		disconnect()
@@ -352,7 +353,7 @@ func TestSaleStateOfDraw(t *testing.T) {
 
 // TestBusySKUsHaveNoForecastDuringDraw samples a SKU that sells steadily, during its draw and afterwards.
 func TestBusySKUsHaveNoForecastDuringDraw(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		start := time.Now()
 		for sinceStart, wantForecast := range map[time.Duration]bool{time.Minute: false, time.Hour: true} {
 			r := new(fakeRouter)

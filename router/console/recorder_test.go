@@ -6,10 +6,10 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -78,7 +78,7 @@ func (n *sellingNode) expectLittleWork(t *testing.T) {
 func TestSamplingIsCheapWhileNoConsoleIsOpen(t *testing.T) {
 	for _, skus := range []int{100, 20_000, 200_000} {
 		t.Run(fmt.Sprint(skus, " SKUs"), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				node := startSellingNode(t, skus)
 				node.expectLittleWork(t)
 
@@ -91,7 +91,7 @@ func TestSamplingIsCheapWhileNoConsoleIsOpen(t *testing.T) {
 }
 
 func TestOpenedConsoleShowsDataImmediately(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		node := startSellingNode(t, 20_000)
 		time.Sleep(95 * time.Second)
 		last := new(ViewerState)

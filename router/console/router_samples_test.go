@@ -6,9 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -93,7 +93,7 @@ func TestEveryConsoleCountsEachRouterOnce(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				start := time.Now()
 				nodes := startIdleNodes(t, func(node *Recorder, samples []byte) error {
 					if time.Since(start) < 5*time.Second {
@@ -128,7 +128,7 @@ func TestEveryConsoleCountsEachRouterOnce(t *testing.T) {
 }
 
 func TestRouterResendsTheSamplesOfAFailedNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const seconds = 2 * maxSamplesPerSend
 		failsAt := time.Now().Add(seconds * time.Second)
 		var firstNode *Recorder
@@ -158,7 +158,7 @@ func TestRouterResendsTheSamplesOfAFailedNode(t *testing.T) {
 }
 
 func TestIdleRouterSendsNoSamples(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var requests atomic.Int64
 		_, counters := startRouter(t, "router", startIdleNodes(t, func(*Recorder, []byte) error {
 			requests.Add(1)
@@ -175,7 +175,7 @@ func TestIdleRouterSendsNoSamples(t *testing.T) {
 
 // TestSampleOfFastRouterWaitsForItsSecond matters because the busy SKUs come from the newest seconds.
 func TestSampleOfFastRouterWaitsForItsSecond(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		nodes := startIdleNodes(t, (*Recorder).AddRouterSamples)
 		agg := &Aggregator{Nodes: nodes}
 		early := Sample{At: time.Now().Unix() + 10, Router: "fast", Requests: ReserveOutcomes{Reserved: 1}}

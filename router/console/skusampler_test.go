@@ -3,15 +3,15 @@ package console
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router"
 )
 
 func TestStallDoesNotSuspendRanking(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		rankings := 0
 		source := new(fakeCounters).source()
 		source.BusySKUs = func() []allocator.SKU {
@@ -31,7 +31,7 @@ func TestStallDoesNotSuspendRanking(t *testing.T) {
 
 func TestSlowStockReadsPauseOnlyWithoutAConsole(t *testing.T) {
 	for watched, want := range map[bool]int{false: 4, true: 12} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			reads := 0
 			source := new(fakeCounters).source()
 			source.BusySKUs = func() []allocator.SKU { return []allocator.SKU{"shoes"} }

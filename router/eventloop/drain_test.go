@@ -4,10 +4,10 @@ import (
 	"context"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/connlimit"
+	"stockade/internal/testutil/simtime"
 )
 
 // idlePort is a listener whose connections do nothing.
@@ -28,7 +28,7 @@ func TestDrainDuration(t *testing.T) {
 		"connections keep becoming idle": {never, never, never, maxGracePeriods * idleGrace},
 		"the shutdown has little time":   {never, 0, idleGrace, idleGrace / 4},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			d := newDrain()
 			conn, err := d.listen(idlePort{}, 1).Accept()
 			if err != nil {

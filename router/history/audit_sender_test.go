@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"stockade/internal/sleep"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -90,7 +91,7 @@ func TestAuditWriteWaitsForTwoNodes(t *testing.T) {
 		"all nodes are frozen": {[]time.Duration{frozen, frozen}, time.Minute, time.Second, 0, "late 1, one copy 0, lost 1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				r, nodes, log := recorderWithDelays(row.delays...)
 				ctx, cancel := context.WithTimeout(t.Context(), row.deadline)
 				defer cancel()
@@ -116,7 +117,7 @@ func TestAuditWriteWaitsForTwoNodes(t *testing.T) {
 }
 
 func TestConcurrentAuditRecordsShareAWrite(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r, nodes, _ := recorderWithDelays(quickWrite, quickWrite, 3*time.Second)
 		for i := range 64 {
 			r.AddAuditRecord(AuditRecord{ID: fmt.Sprint(i)})
@@ -132,7 +133,7 @@ func TestConcurrentAuditRecordsShareAWrite(t *testing.T) {
 }
 
 func TestAuditBacklogIsBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r, _, _ := recorderWithDelays(frozen)
 		r.AddAuditRecord(AuditRecord{ID: "in flight"})
 		synctest.Wait()
@@ -151,7 +152,7 @@ func TestAuditBacklogIsBounded(t *testing.T) {
 }
 
 func TestCloseAuditLogAwaitsRunningChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r, nodes, _ := recorderWithDelays(quickWrite, quickWrite, time.Second)
 		end, _ := r.BeginChange()
 		go func() {
@@ -170,7 +171,7 @@ func TestCloseAuditLogAwaitsRunningChanges(t *testing.T) {
 }
 
 func TestCloseAuditLogGivesUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r, _, _ := recorderWithDelays(frozen)
 		end, _ := r.BeginChange()
 		r.AddAuditRecord(AuditRecord{ID: "earlier"})

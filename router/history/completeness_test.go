@@ -5,12 +5,12 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.etcd.io/bbolt"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
 )
@@ -111,7 +111,7 @@ func TestGaps(t *testing.T) {
 		}, []Period{{-60, 0}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				start := time.Now().Unix()
 				n := newSteppedNode(t)
 				n.sellAfter(0)
@@ -136,7 +136,7 @@ func TestGaps(t *testing.T) {
 
 // TestReplicaThatAwaitsSnapshotCoversNothing uses a new replica, whose empty log looks like that of an idle shard.
 func TestReplicaThatAwaitsSnapshotCoversNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newSteppedNode(t)
 		yesterday := Period{time.Now().Unix() - secondsPerDay, time.Now().Unix()}
 		expectGap := func(when string) {

@@ -5,13 +5,13 @@ import (
 	"log/slog"
 	"os"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/shirou/gopsutil/v4/disk"
 
 	"stockade/internal/platform"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/shard/shardrpc"
 )
@@ -105,7 +105,7 @@ func TestBriefDiskShortage(t *testing.T) {
 		"a snapshot needs room":         {free: 8 << 20, snapshotBytes: 8 << 20, minLost: 3, maxLost: 5},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				n := newCrowdedNode(t)
 				n.setFree(test.free)
 				n.snapshotBytes = test.snapshotBytes
@@ -120,7 +120,7 @@ func TestBriefDiskShortage(t *testing.T) {
 }
 
 func TestDeletionEndsWithDiskShortage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)
 		noError(t, n.yieldDiskSpace(time.Now(), func() int64 {
 			if testutil.ToFloat64(n.metrics.deletedForSpace) == 3 {
@@ -133,7 +133,7 @@ func TestDeletionEndsWithDiskShortage(t *testing.T) {
 }
 
 func TestFreePagesYieldBeforeData(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)
 		n.addFreePages(2 * testReserve)
 		n.setFree(0)
@@ -146,7 +146,7 @@ func TestFreePagesYieldBeforeData(t *testing.T) {
 }
 
 func TestDiskShortageKeepsMinimum(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)
 		hourBytes := n.size() / storedHours
 		n.setFree(0)
@@ -160,7 +160,7 @@ func TestDiskShortageKeepsMinimum(t *testing.T) {
 }
 
 func TestFileWithoutHolesShrinksThroughCopy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)
 		n.checkHoleSupport = func(*os.File, int64) error { return errors.ErrUnsupported }
 		before := n.size()
@@ -174,7 +174,7 @@ func TestFileWithoutHolesShrinksThroughCopy(t *testing.T) {
 }
 
 func TestNoDeletionIfNoCopyFollows(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)
 		n.checkHoleSupport = func(*os.File, int64) error { return errors.ErrUnsupported }
 		n.snapshotBytes = n.recorder.cfg.SpareDiskBytes() - n.size()*3/4
@@ -184,7 +184,7 @@ func TestNoDeletionIfNoCopyFollows(t *testing.T) {
 }
 
 func TestNoDeletionIfNoCopyFits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)
 		n.checkHoleSupport = func(*os.File, int64) error { return errors.ErrUnsupported }
 		n.setFree(0)
@@ -194,7 +194,7 @@ func TestNoDeletionIfNoCopyFits(t *testing.T) {
 }
 
 func TestFileStopsGrowingIfNoCopyFits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)
 		n.checkHoleSupport = func(*os.File, int64) error { return errors.ErrUnsupported }
 		_, before := n.fileUsage() // The setup has left holes, so the size of the file would grow in any case.
@@ -207,7 +207,7 @@ func TestFileStopsGrowingIfNoCopyFits(t *testing.T) {
 }
 
 func TestLossOfSecondsIsCounted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)
 		n.sellForHours(3)
 		noError(t, n.yieldDiskSpace(time.Now(), func() int64 {
@@ -223,7 +223,7 @@ func TestLossOfSecondsIsCounted(t *testing.T) {
 }
 
 func TestLastingDiskShortageStopsGrowth(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const hours = 20
 		n := newCrowdedNode(t)
 		before := n.size()

@@ -6,10 +6,10 @@ import (
 	"math"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -67,7 +67,7 @@ func TestDrawEstimateWithOtherSales(t *testing.T) {
 // TestEstimateSurvivesTheNextDraw sells out in a draw, schedules the next one, and lets the rows become daily totals.
 func TestEstimateSurvivesTheNextDraw(t *testing.T) {
 	for _, shards := range []int{1, 2} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			n := newSteppedNode(t)
 			n.cluster.ActiveShards = shards
 			n.cluster.AnchorShards = shards
@@ -103,7 +103,7 @@ func TestEstimateSurvivesTheNextDraw(t *testing.T) {
 
 func TestSellOutOfOneShardReadsTheLeaderOnlyForADraw(t *testing.T) {
 	for _, hasDraw := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			n := newSteppedNode(t)
 			n.cluster.AnchorShards = 1
 			n.cfg.MayHaveDraw = func(context.Context, allocator.ShardID, allocator.SKU) bool { return hasDraw }

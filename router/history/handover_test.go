@@ -10,10 +10,10 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
@@ -162,7 +162,7 @@ func (c *shrinkingCluster) expectEverySaleOnEveryNode() {
 
 // TestHandoverKeepsSalesWhoseEventsHaveExpired removes all nodes that recorded the start of a sale, while it continues.
 func TestHandoverKeepsSalesWhoseEventsHaveExpired(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newShrinkingCluster(t)
 		c.sellFor(70, "n4")
 		c.change(func() { c.snapshot.Index = c.log.Retained().Next })
@@ -175,7 +175,7 @@ func TestHandoverKeepsSalesWhoseEventsHaveExpired(t *testing.T) {
 // TestHandoverWaitsForNewReplicas removes three nodes at once. The new replicas receive the old events late, and must
 // neither skip them nor add them to the rows of the handover.
 func TestHandoverWaitsForNewReplicas(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newShrinkingCluster(t)
 		c.sellFor(20, "n4")
 		c.change(func() { c.snapshot.Index, c.isBackfilling = c.log.Retained().Next, true })
@@ -191,7 +191,7 @@ func TestHandoverWaitsForNewReplicas(t *testing.T) {
 // TestHandoverOfManyPages gives one node data that needs several pages and requests of each kind.
 func TestHandoverOfManyPages(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newShrinkingCluster(t)
 		now := time.Now().Unix()
 		batch := &Batch{TokenUses: map[string]TokenUse{"shop": {At: now}}}
@@ -262,7 +262,7 @@ func expectErasedRecord(t *testing.T, s *Store) {
 
 // TestHandoverAfterMissedErasure removes a node that was down while a buyer was erased.
 func TestHandoverAfterMissedErasure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newShrinkingCluster(t)
 		for _, id := range []shardrpc.NodeID{"n1", "n3", "n4"} {
 			noError(t, c.nodes[id].store.WriteBatch(recordOfAnn(), nil))
@@ -277,7 +277,7 @@ func TestHandoverAfterMissedErasure(t *testing.T) {
 }
 
 func TestErasureOvertakesPage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		node := newTestCluster(t, 1).nodes["n1"]
 		noError(t, node.store.eraseBuyer("ann"))
 		_, err := sendPage(t.Context(), node, handoverPage{Batch: recordOfAnn()})

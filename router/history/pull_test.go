@@ -10,12 +10,12 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.etcd.io/bbolt"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
@@ -240,7 +240,7 @@ func TestReplacingAllNodesLosesNothing(t *testing.T) {
 		"a lagging replica": {nodes: 3, lag: 12 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newLiveCluster(t, test.nodes)
 				stopSales := c.startSales()
 				time.Sleep(10 * time.Second)
@@ -265,7 +265,7 @@ func TestReplacingAllNodesLosesNothing(t *testing.T) {
 // TestNewReplicaPullsUnitCounts moves the shard to nodes that lack its first events, and then replaces its former nodes.
 func TestNewReplicaPullsUnitCounts(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newLiveCluster(t, 6)
 		stopSales := c.startSales()
 		time.Sleep(10 * time.Second)
@@ -297,7 +297,7 @@ func TestNewReplicaPullsUnitCounts(t *testing.T) {
 
 // TestPullWaitsForWriteInFlight delivers a batch to the new node as late as a spare can receive it.
 func TestPullWaitsForWriteInFlight(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newLiveCluster(t, 3)
 		node := c.replace("n1")
 		now := time.Now().Unix()
@@ -330,7 +330,7 @@ func TestPageHasPositionOfItsRows(t *testing.T) {
 
 // TestPageCoversOnlyCountedEvents reads the periods of a node that is keeping up, and therefore covers the future.
 func TestPageCoversOnlyCountedEvents(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newSteppedNode(t)
 		n.sellAfter(0)
 		n.flush()
@@ -344,7 +344,7 @@ func TestPageCoversOnlyCountedEvents(t *testing.T) {
 // TestPullFromUnavailablePeer uses a peer that has the only erased copy of a record. The peer must not delay the new node,
 // which must remember the peer across a restart.
 func TestPullFromUnavailablePeer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newLiveCluster(t, 3)
 		peer := c.nodes["n3"]
 		noError(t, c.nodes["n2"].store.WriteBatch(recordOfAnn(), nil))
@@ -380,7 +380,7 @@ func TestPullFromUnavailablePeer(t *testing.T) {
 // TestErasureOvertakesPulledPage erases a buyer after the peer has read the record, and before the new node stores it.
 func TestErasureOvertakesPulledPage(t *testing.T) {
 	for _, delay := range []time.Duration{0, erasureMemory + time.Second} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			c := newLiveCluster(t, 2)
 			noError(t, c.nodes["n2"].store.WriteBatch(recordOfAnn(), nil))
 			node := c.replace("n1")
@@ -412,7 +412,7 @@ func TestWhichStoresArePulled(t *testing.T) {
 		"a corrupt store": {func(s *Store) error { return errors.Join(s.Close(), s.replaceCorruptFile(errors.New("test"))) }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newLiveCluster(t, 2)
 				node := c.nodes["n1"]
 				node.stop()
@@ -431,7 +431,7 @@ func TestWhichStoresArePulled(t *testing.T) {
 
 // TestNewClusterDoesNotWait starts nodes that are all empty, and that pull from each other.
 func TestNewClusterDoesNotWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newLiveCluster(t, 0)
 		nodes := []*liveNode{c.join("n1"), c.join("n2"), c.join("n3")}
 		for _, node := range nodes {
@@ -452,7 +452,7 @@ func TestNewClusterDoesNotWait(t *testing.T) {
 // TestPullOutlastsPageTimeout uses a replica that must keep each page of rows for longer than an audit page is valid.
 func TestPullOutlastsPageTimeout(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newLiveCluster(t, 2)
 		stopSales := c.startSales()
 		defer stopSales()
@@ -484,7 +484,7 @@ func TestPullResumes(t *testing.T) {
 		"the peer loses its file": {true, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				c := newLiveCluster(t, 2)
 				peer, node := c.nodes["n2"], c.replace("n1")
 				var starts atomic.Int64
@@ -514,7 +514,7 @@ func TestPullResumes(t *testing.T) {
 
 // TestPullAfterCorruptionOnIdleShard loses the file of a running node, which then gets no further events.
 func TestPullAfterCorruptionOnIdleShard(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newLiveCluster(t, 2)
 		c.mu.Lock()
 		c.sales = append(c.sales, time.Now())

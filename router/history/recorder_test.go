@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
@@ -95,7 +95,7 @@ func TestRestartCountsRemainingEvents(t *testing.T) {
 
 // TestQueryIncludesUnflushedCounts checks that a query returns a sale without waiting for the periodic flush.
 func TestQueryIncludesUnflushedCounts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		s := openStore(t, t.TempDir())
 		defer s.Close()
 		nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": sizeLimitedNode{Store: s}}

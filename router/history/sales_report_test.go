@@ -8,11 +8,11 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.etcd.io/bbolt"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -77,7 +77,7 @@ const modelDays = 9
 func TestReportsMatchModel(t *testing.T) {
 	for seed := range testseed.Seeds(t, 3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				shop := newModelShop(t, seed)
 				for range 4 {
 					time.Sleep(time.Duration(1+shop.random.IntN(600)) * time.Minute)

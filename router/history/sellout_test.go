@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -41,7 +41,7 @@ func (n *steppedNode) expectSellOut(period Period, now api.SKU, want int64) Time
 
 // TestSellOutSurvivesLaterChanges sells out, opens pre-orders and restocks, and then lets the rows become daily totals.
 func TestSellOutSurvivesLaterChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newSteppedNode(t)
 		time.Sleep(time.Hour + 7*time.Second)
 		soldOutAt := time.Now().Unix()
@@ -93,7 +93,7 @@ func TestSellOutOnSeveralShards(t *testing.T) {
 		}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				s := stock{reports: [2]allocator.BucketReport{{HasBucket: true}, {HasBucket: true}}}
 				n := newSteppedNode(t)
 				n.cluster.ActiveShards = 2
@@ -128,7 +128,7 @@ func TestSellOutOnSeveralShards(t *testing.T) {
 }
 
 func TestSellOutCheckSparesBusyLeaders(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newSteppedNode(t)
 		n.cluster.ActiveShards = 2
 		n.cluster.AnchorShards = 2
@@ -180,7 +180,7 @@ func TestSellOutWithoutAnchorReplica(t *testing.T) {
 		"an anchor with a fast clock sells the rest": {[]step{remove(500, 7), reserve(anchor, 500, 1), reserve(local, 20, 2)}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				start := time.Now()
 				cluster := fakeshards.New(t, 2, format.Newest)
 				n := newSteppedNode(t)
@@ -217,7 +217,7 @@ func TestSellOutWithoutAnchorReplica(t *testing.T) {
 // TestRejectionAfterRemovalIsNoSellOut uses rows from before format 9. Staff remove 8 of 10 units between a reservation
 // and a rejection.
 func TestRejectionAfterRemovalIsNoSellOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := newSteppedNode(t)
 		start := time.Now().Unix()
 		n.change(allocator.UnitChange{Reserved: 2})

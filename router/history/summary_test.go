@@ -6,10 +6,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/sleep"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -29,7 +29,7 @@ func (n *slowNode) CallSalesHistory(ctx context.Context, request []byte) ([]byte
 
 // TestSummaryIsShared lets ten callers wait for one that gives up.
 func TestSummaryIsShared(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		node := &slowNode{testNode: newTestCluster(t, 1).nodes["n1"]}
 		writeRows(t, node.store, "hat", Row{At: time.Now().Unix(), Sold: 3})
 		r := NewRecorder(Config{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return map[shardrpc.NodeID]shardrpc.Node{"n1": node} }})

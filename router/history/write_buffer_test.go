@@ -6,10 +6,11 @@ import (
 	"log/slog"
 	"reflect"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // sendCatalogCounts sends a store one reservation and one rejection for each of the given number of SKUs.
@@ -61,7 +62,7 @@ func TestWriteBufferIsFlushed(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				s := openStore(t, t.TempDir())
 				defer s.Close()
 				sendCatalogCounts(t, s, largeCatalogSeriesThreshold+1)

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/httpapi/problems"
 )
 
@@ -34,7 +34,7 @@ func TestPrefixTokenGetsTheSameResultsOnEveryPort(t *testing.T) {
 	tables := sharedRouteTables()
 	for _, row := range slices.Concat(validRequests, nonAPIRequests) {
 		statusesOn := func(isDataPort bool, token string) (statuses string) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				h, headers := newHarnessWithTokens(t)
 				id := h.do("POST", "/v1/reservations", reserveOneDemo, headers["boss"], "Idempotency-Key: order-1").wantReservation(http.StatusCreated).ID
 				requestHeaders := []string{headers[token]}

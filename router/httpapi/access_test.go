@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/router/access"
 	"stockade/router/api"
@@ -223,7 +223,7 @@ func TestRestrictedTokenInBatches(t *testing.T) {
 }
 
 func TestTokenRateLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		for _, path := range []string{"/v1/reservations/batch", "/v1/skus/import"} { // Each item counts as one request.
 			h, headers := newHarnessWithTokens(t)
 			h.members.cluster.Tokens[0].RateLimit = 3 // This is the token "boss".

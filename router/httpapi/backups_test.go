@@ -8,12 +8,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/access"
 	"stockade/router/api"
 )
@@ -60,7 +60,7 @@ func TestOperationsShowRestoreProgress(t *testing.T) {
 
 func TestRestoreOutlastsTheServersTimeouts(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			var protocols http.Protocols
 			protocols.SetHTTP1(!http2)
 			protocols.SetUnencryptedHTTP2(http2)

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 	"stockade/tests/harness/fakeshards"
@@ -44,7 +45,7 @@ func TestBatchesRunOnEventLoop(t *testing.T) {
 // shards' late responses leave no reservation behind that has no idempotency key.
 func TestBatchEndsWhenClientDisconnects(t *testing.T) {
 	for _, token := range []string{"seller", "own"} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			h, headers := newHarnessWithTokens(t)
 			reserve := func() string {
 				return h.do("POST", "/v1/reservations", reserveOneDemo, headers[token]).wantReservation(http.StatusCreated).ID
@@ -110,7 +111,7 @@ func TestPrefixCheckSendsOneRequestPerShard(t *testing.T) {
 // TestSlowAuthorizationFailsNoNeighbor uses a token with a SKU prefix, for which each reservation must be checked first.
 // A shard without a leader must not use up the time of the actions for other shards.
 func TestSlowAuthorizationFailsNoNeighbor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h, headers := newHarnessWithTokens(t)
 		idByShard := make(map[allocator.ShardID]string)
 		for i := 0; len(idByShard) < shardCount; i++ {

@@ -13,11 +13,11 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/overload"
 	"stockade/internal/testutil/overloadtest"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/budget"
 	"stockade/router/httpapi/problems"
@@ -218,7 +218,7 @@ func TestSlowBodyGivesUpItsMemory(t *testing.T) {
 		{"endless", cart, 4 * time.Second, 0, errBodyTooSlow, ReadTimeout},
 		{"very slow stock file", stockFile, 4 * time.Second, 0, nil, time.Hour},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			const size = maxCartBodyBytes
 			b := budget.New(64 << 20)
 			startedAt := time.Now()

@@ -6,9 +6,9 @@ import (
 	"net/http"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/console"
@@ -56,7 +56,7 @@ func expectShownGroup(t *testing.T, m *api.Moment, want []string) {
 }
 
 func TestConsoleShowsALimitGroupAsOneProduct(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.createTrail(trailSizes, "")
 		h.do("POST", "/v1/reservations", `{"sku":"shoe-8","quantity":2,"buyer_id":"ann"}`).wantStatus(http.StatusCreated)
@@ -91,7 +91,7 @@ func TestConsoleShowsALimitGroupAsOneProduct(t *testing.T) {
 }
 
 func TestConsoleShowsOneSKUOfAGroupThatItCannotList(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		var skus []string
 		for i := range 101 {
@@ -108,7 +108,7 @@ func TestConsoleShowsOneSKUOfAGroupThatItCannotList(t *testing.T) {
 }
 
 func TestConsoleShowsAProductBeforeItsDraw(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.createMinuteDraw("cap", h.shards.Now())
 		h.createTrail(trailSizes, fmt.Sprintf(`,"draw_seconds":60,"sale_starts_at":%q`, h.shards.Now().Add(time.Hour).Format(time.RFC3339)))
@@ -122,7 +122,7 @@ func TestConsoleShowsAProductBeforeItsDraw(t *testing.T) {
 
 // TestConsoleDoesNotFeatureALargeGroup has a draw for only one SKU of the group.
 func TestConsoleDoesNotFeatureALargeGroup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		for i := range 100 {
 			h.createTrail([]string{fmt.Sprint("shoe-", i)}, "")
@@ -150,7 +150,7 @@ func (c *stockReadCounter) Stock(ctx context.Context, sku string, strong bool) (
 }
 
 func TestViewerOfAGroupReadsItsSKUOnlyOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.createTrail(trailSizes, "")
 		viewer := newProductViewer(h)
@@ -194,7 +194,7 @@ func TestConsoleListsALimitGroup(t *testing.T) {
 }
 
 func TestUnitsSoldInTotalIncludeShippedUnits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.createTrail(trailSizes, "")
 		h.do("PUT", "/v1/skus/jug", `{"on_hand":10}`).wantStatus(http.StatusCreated)

@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 )
 
 // costCatalogSize is the number of SKUs that newCatalogHarness adds.
@@ -110,7 +110,7 @@ func TestDeletionListsBundlesOnlyIfTheyMatter(t *testing.T) {
 
 // TestAllocationsOfRejectedSKUs compares previews that reject every SKU with similar ones that reject none.
 // It runs in virtual time, so that a slow machine adds no background work.
-func TestAllocationsOfRejectedSKUs(t *testing.T) { synctest.Test(t, testAllocationsOfRejectedSKUs) }
+func TestAllocationsOfRejectedSKUs(t *testing.T) { simtime.Test(t, testAllocationsOfRejectedSKUs) }
 
 func testAllocationsOfRejectedSKUs(t *testing.T) {
 	h := newCatalogHarness(t)

@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -22,7 +22,7 @@ func newCountHarness(t *testing.T) (h *harness, second string) {
 }
 
 func TestTimeWithoutFractionIsEndOfSecond(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		ways := map[string]func(h *harness, sku, at string){
 			"count": func(h *harness, sku, at string) {
 				body := fmt.Sprintf(`{"counted":10,"counted_at":%q}`, at)

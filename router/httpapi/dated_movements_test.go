@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -245,7 +245,7 @@ func TestUndatedMovementNotesRecentCount(t *testing.T) {
 }
 
 func TestDryRunSaysIfCountsAreUnknown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.shards.SetDown(h.shards.Leader(1), true)
 		h.wantWarning("the dry run", h.postBulk("?dry_run=1", `{"skus":["mug"],"delta":1}`, jobKey).Warning, "counted recently")

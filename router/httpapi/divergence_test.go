@@ -3,8 +3,8 @@ package httpapi
 import (
 	"net/http"
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/plan"
 )
@@ -76,7 +76,7 @@ func TestImportWarnsAboutDivergingSizes(t *testing.T) {
 
 // TestCheckOfALimitSucceedsDuringAnOutage matters to scripts, because only the comparison of sizes needs to read the SKUs.
 func TestCheckOfALimitSucceedsDuringAnOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newSizesHarness(t)
 		h.shards.SetDown(h.shards.Leader(0), true)
 		check := h.checkChange(`{"skus":["shoe-41"],"rules":{"max_per_buyer":1}}`)

@@ -5,10 +5,10 @@ import (
 	"net/http"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 	"stockade/router/console"
@@ -22,7 +22,7 @@ func (h *harness) createMinuteDraw(sku string, start time.Time) {
 }
 
 func TestConsoleListsDraws(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		expectDraws := func(want ...string) {
 			t.Helper()
@@ -48,7 +48,7 @@ func TestConsoleListsDraws(t *testing.T) {
 
 func TestFinishedDrawsDoNotHideAScheduledDraw(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		for i := range 1000 {
 			h.createMinuteDraw(fmt.Sprint("finished-", i), h.shards.Now().Add(-time.Hour))
@@ -63,7 +63,7 @@ func TestFinishedDrawsDoNotHideAScheduledDraw(t *testing.T) {
 }
 
 func TestConsoleListsDrawsSoonAfterAnOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.shards.SetDown(h.shards.Leader(0), true)
 		h.do("GET", "/console/draws", "").wantStatus(http.StatusServiceUnavailable)
@@ -80,7 +80,7 @@ func TestReportsEstimateTheMissedDemandOfADraw(t *testing.T) {
 
 // checkDrawEstimates reads all reports of a draw that sold out. If the draw is stored, the SKU already has its next one.
 func checkDrawEstimates(t *testing.T, isStored bool) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		start := time.Now().Truncate(time.Hour).Add(-20*time.Minute + 15*time.Second)
 		soldOutAt := start.Unix() + 30
@@ -121,7 +121,7 @@ func checkDrawEstimates(t *testing.T, isStored bool) {
 
 // TestDrawStockIsLiveAfterAFailover lets the search for draws wait for a leader, so that its names are reused for long.
 func TestDrawStockIsLiveAfterAFailover(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.createMinuteDraw("shoe", h.shards.Now())
 		h.shards.SetDown(h.shards.Leader(0), true)
@@ -140,7 +140,7 @@ func TestDrawStockIsLiveAfterAFailover(t *testing.T) {
 
 // TestDrawsAreListedDuringTransfers lets one shard's reports lag behind a transfer, so that no cut is exact.
 func TestDrawsAreListedDuringTransfers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.createMinuteDraw("shoe", h.shards.Now())
 		h.shards.TransferAllAvailableTo(0, "shoe")

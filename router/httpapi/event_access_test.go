@@ -4,10 +4,10 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/router/access"
 )
@@ -43,7 +43,7 @@ func TestEventVisibilityCoversWholeOrder(t *testing.T) {
 // else is left to ship. The unrestricted token reads last, because streams share the encoded events.
 func TestEventOmitsUnshippedUnitsOfOtherSKUs(t *testing.T) {
 	const demo, mug = `{"sku":"demo","quantity":1}`, `{"sku":"mug","quantity":1}`
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h, headers := newHarnessWithTokens(t)
 		for _, lines := range []string{demo, demo + "," + mug} {
 			id := h.do("POST", "/v1/reservations", `{"lines":[`+lines+`]}`, headers["boss"]).wantReservation(http.StatusCreated).ID

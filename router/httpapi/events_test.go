@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -80,7 +81,7 @@ func TestPlainGoClientReceivesEveryEvent(t *testing.T) {
 // TestEventFormatsAndFilters covers NDJSON and server-sent events, and the filtering by SKU and by token. The
 // harness checks each line against the OpenAPI document.
 func TestEventFormatsAndFilters(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h, headers := newHarnessWithTokens(t)
 		read := func(query, who string) string {
 			t.Helper()
@@ -128,7 +129,7 @@ func TestEventFormatsAndFilters(t *testing.T) {
 // TestEventSourceReceivesProblemsInStream checks that a browser's EventSource receives a recoverable error as an
 // event, because it does not reconnect after any status but 200. All other clients get the error's HTTP status.
 func TestEventSourceReceivesProblemsInStream(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		const gone = "/v1/events?after=AQAAAAA" // This cursor belongs to another cluster.
 		inPage := []string{"Accept: text/event-stream", "Sec-Fetch-Mode: cors", "Cache-Control: no-cache"}
@@ -143,7 +144,7 @@ func TestEventSourceReceivesProblemsInStream(t *testing.T) {
 }
 
 func TestGapHasRecoveryCursor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		p := h.do("GET", "/v1/events?after=AQAAAAA", "").wantProblem(http.StatusGone, "events-compacted")
 		var types []api.EventType
@@ -160,7 +161,7 @@ func TestGapHasRecoveryCursor(t *testing.T) {
 // unreadable, and that a node which can read no shard sends none at all.
 func TestCheckpointsOfStalledStream(t *testing.T) {
 	for unreadableShards, wantStatus := range map[int]int{1: http.StatusOK, shardCount: http.StatusServiceUnavailable} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			h := newHarness(t)
 			request := newRequest("GET", "/v1/events?after="+h.currentEventCursor(), "")
 			h.shards.InterceptEventReads(func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
@@ -203,7 +204,7 @@ func TestShipmentByTimeHasEventWithCutoff(t *testing.T) {
 
 // TestSnapshotOfOneSKU checks that the shards get the filter, and that the events do not depend on whether they apply it.
 func TestSnapshotOfOneSKU(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
 		h.sellUnits("mug", 1, "ann")

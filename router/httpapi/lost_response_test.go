@@ -3,15 +3,15 @@ package httpapi
 import (
 	"net/http"
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/tests/harness/fakeshards"
 )
 
 // TestCheckoutWithLostResponses loses the first response of the shard to each write, so that the router sends the command
 // twice.
 func TestCheckoutWithLostResponses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		post := func(path, body, key string, wantAvailable int64) *testResponse {
 			t.Helper()

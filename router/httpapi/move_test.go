@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/tests/harness/fakeshards"
 )
@@ -118,7 +118,7 @@ func TestRestrictedTokenCannotMoveToOtherSKUs(t *testing.T) {
 // TestDeleteBeforeUnitsArrive deletes a SKU while units that were temporarily allocated to it are still in transit.
 // They must return to their source.
 func TestDeleteBeforeUnitsArrive(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		for i := range 2 * shardCount { // This covers targets on the source's anchor shard and on other shards.
 			to := fmt.Sprint("partner-", i)

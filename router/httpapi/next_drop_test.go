@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -121,7 +121,7 @@ func TestClearWaitlist(t *testing.T) {
 
 // TestClearWaitlistReportsPendingShards holds back the messages that cancel the entries of other shards.
 func TestClearWaitlistReportsPendingShards(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.createSKU("poster", 0)
 		entries := h.joinWaitlistOfPoster(dropBuyers)

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/plan"
 	"stockade/router/warnings"
@@ -230,7 +230,7 @@ func TestEveryPathHasTheSamePlan(t *testing.T) {
 				if !path.accepts(c.change) {
 					continue
 				}
-				synctest.Test(t, func(t *testing.T) {
+				simtime.Test(t, func(t *testing.T) {
 					h := newHarness(t)
 					h.createSKU("tee", 10)
 					for step := range strings.FieldsSeq(c.state) {
@@ -394,7 +394,7 @@ func TestEmergencyActionsMeetNoObjection(t *testing.T) {
 	for _, action := range []string{
 		`"paused":true`, `"delta":-1`, `"sold_before":"$now"`, `"rules":{"sale_ends_at":"$now"}`, `"rules":{"sale_starts_at":"2999-01-01T00:00:00Z"}`,
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			h := newHarness(t)
 			body := `{"skus":["mug","demo"],"without":["nothing"],` + strings.ReplaceAll(action, "$now", h.fromNow(0)) + `}`
 			if got := h.postBulk("", body, newKey()); got.Changed != 2 {
@@ -512,7 +512,7 @@ func TestOutageFailsOnlyChangesThatMayMeetAnObjection(t *testing.T) {
 		` "rules":{"draw_seconds":30}`:                                         http.StatusServiceUnavailable,
 		` "rules":{"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60}`: http.StatusOK,
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			h := newDrawHarness(t)
 			h.shards.SetDown(h.shards.Leader(allocator.AnchorShard("shoe-41", shardCount)), true)
 			allow, action, _ := strings.Cut(request, " ")
@@ -543,7 +543,7 @@ func TestComponentThatStaysRaisesNoObjection(t *testing.T) {
 }
 
 func TestImportDuringAnOutageRejectsOnlyTheRowsWithAGroup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		plain, grouped := skuAnchoredAt(0, "plain"), skuAnchoredAt(0, "grouped")
 		h.shards.SetDown(h.shards.Leader(1), true)
@@ -565,7 +565,7 @@ func skuAnchoredAt(shard allocator.ShardID, prefix string) string {
 
 // TestResumingAllSalesNamesDrawsDespiteAnOutage has an earlier attempt that has paused one SKU, but has not resumed sales.
 func TestResumingAllSalesNamesDrawsDespiteAnOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		sku := skuAnchoredAt(0, "shoe")
 		h.do("PUT", "/v1/skus/"+sku, `{"on_hand":5,`+drawFields+`}`).wantStatus(http.StatusCreated)

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
@@ -179,7 +179,7 @@ func TestRemovingRequireTokenWarns(t *testing.T) {
 // TestResumeNeedsOnlyTheAnchorShard stops each shard in turn. Only the notes need the stock of the other shards.
 func TestResumeNeedsOnlyTheAnchorShard(t *testing.T) {
 	for shard := range allocator.ShardID(shardCount) {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			h := newDrawHarness(t)
 			h.postBulk("", `{"all":true,"paused":true}`)
 			h.shards.SetDown(h.shards.Leader(shard), true)

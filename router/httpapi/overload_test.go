@@ -5,12 +5,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
 	"stockade/internal/overload"
 	"stockade/internal/testutil/overloadtest"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/eventloop"
 )
 
@@ -49,7 +49,7 @@ func (h delayedHandler) ServeAsync(x *eventloop.Exchange) bool {
 }
 
 func TestDelayedRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		serve := func(delay eventloop.Delay, method, path, body string) *httptest.ResponseRecorder {
 			headers := []string{"X-Timeout-Ms: 1000"}

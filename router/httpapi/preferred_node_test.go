@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/access"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -29,7 +30,7 @@ func (n *nodeWithLoad) Status(ctx context.Context) (shardrpc.Status, error) {
 }
 
 func TestPreferredNodeHeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h, headers := newHarnessWithTokens(t)
 		dispatcher := h.shards.Dispatcher(t)
 		directory := dispatcher.Directory()

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -250,7 +250,7 @@ func TestBatchWithOnlyInvalidItems(t *testing.T) {
 // TestBatchFailure covers a batch whose request to the shard is lost. Each batch has one item, because a second
 // item might find no leader and fail with a different error.
 func TestBatchFailure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		for item, hint := range map[string]string{
 			reserveOneDemo: "may apply it twice",
 			`{"idempotency_key":"k","sku":"demo","quantity":1}`: "the same Idempotency-Key",

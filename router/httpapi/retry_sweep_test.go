@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/tests/harness/fakeshards"
 )
 
@@ -51,7 +51,7 @@ func TestRetryOfEveryWriteChangesNothing(t *testing.T) {
 			continue
 		}
 		t.Run(id, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				undisturbed, w := newSuccessWorld(t), newSuccessWorld(t)
 				undisturbed.write(method, cases.usual)
 				w.shards.InjectFaults(fakeshards.FaultSequence(fakeshards.LostResponse))

@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"strconv"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/router/api"
 	"stockade/router/history"
@@ -87,7 +87,7 @@ func newHarnessWithOldSKUs(t *testing.T) *harness {
 // TestSellOutIsTheSameInEveryRange sells two units, and removes the unsold units a minute later.
 func TestSellOutIsTheSameInEveryRange(t *testing.T) {
 	for _, unsold := range []int64{0, 8} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			h := newHarnessWithOldSKUs(t)
 			h.createSKU("shoe", 2)
 			h.sellUnits("shoe", 2, "ann")
@@ -118,7 +118,7 @@ func TestSellOutIsTheSameInEveryRange(t *testing.T) {
 }
 
 func TestLongHistoryKeepsSellOutAfterRestock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarnessWithOldSKUs(t)
 		h.createSKU("shoe", 7)
 		h.sellUnits("shoe", 2, "ann")
@@ -140,7 +140,7 @@ func TestLongHistoryKeepsSellOutAfterRestock(t *testing.T) {
 }
 
 func TestSalesSummary(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		responses := history.ResponseCounts{codeOK: 9, history.CodeInsufficientStock: 5, "paused": 6}
 		h.enableSalesHistory(10, history.Row{Reserved: 1, Sold: 2, Released: 3, Returned: 4, Responses: responses, OtherMissedDemand: 2}, 0)
@@ -155,7 +155,7 @@ func TestSalesSummary(t *testing.T) {
 
 func TestSalesExportPausesOnlyDuringLargeSale(t *testing.T) {
 	for unitsPerSecond, wantPause := range map[allocator.Quantity]bool{1: false, 1000: true} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			h := newHarness(t)
 			h.enableSalesHistory(exportPageSize, history.Row{Sold: 1}, unitsPerSecond)
 			time.Sleep(3 * time.Second)
@@ -170,7 +170,7 @@ func TestSalesExportPausesOnlyDuringLargeSale(t *testing.T) {
 }
 
 func TestSalesExportOfOnePagePauses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.enableSalesHistory(1, history.Row{Sold: 1}, 1000)
 		time.Sleep(3 * time.Second)

@@ -11,13 +11,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
 	"stockade/internal/testutil/openapitest"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/problems"
@@ -207,7 +207,7 @@ func TestRequestID(t *testing.T) {
 
 // TestTimeout checks that X-Timeout-Ms sets the deadline of the handler's context.
 func TestTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		for header, want := range map[string]time.Duration{"": 2 * time.Second, "30000": 30 * time.Second, "500": 500 * time.Millisecond} {
 			var headers []string
@@ -225,7 +225,7 @@ func TestTimeout(t *testing.T) {
 // TestReserveDeadline checks that X-Timeout-Ms limits a reserve request including its wait time. Without the
 // header, the handler sets no deadline, because the router adds the default timeout to wait_ms.
 func TestReserveDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		for _, path := range []string{"/v1/reservations", "/v1/reservations/batch"} {
 			body := `{"sku":"demo","quantity":1,"wait_ms":25000}`

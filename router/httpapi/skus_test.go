@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 )
@@ -106,7 +106,7 @@ func TestPutDefaults(t *testing.T) {
 
 // TestPatchSKU checks that a merge patch changes only the fields that it names, and that null resets a field.
 func TestPatchSKU(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		// full has a non-default value for every field of PUT except on_hand, components and tracked, which have their
 		// own tests.
@@ -256,7 +256,7 @@ func TestStockChanges(t *testing.T) {
 // applied it, or which shards have not. In the second case, the SKU cannot be read back, but the request still
 // succeeds.
 func TestChangesReportWhenTheyTakeEffect(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		anchor := allocator.AnchorShard("demo", shardCount)
 		for _, row := range []struct{ method, path, body string }{
@@ -286,7 +286,7 @@ func TestChangesReportWhenTheyTakeEffect(t *testing.T) {
 
 // TestListSKUs covers paging and the optional available field.
 func TestListSKUs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		var p api.SKUPage
 		h.do("GET", "/v1/skus", "").wantStatus(http.StatusOK).decode(&p)

@@ -8,9 +8,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"stockade/internal/clientnames"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -157,7 +157,7 @@ func TestNoWriteSucceedsSilently(t *testing.T) {
 		}
 		covered++
 		t.Run(id, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				w := newSuccessWorld(t)
 				if got := w.write(method, cases.usual); got != changed {
 					t.Errorf("the usual request %s, want a change without a warning: %s", got, w.lastResponse)

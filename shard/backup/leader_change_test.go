@@ -8,12 +8,12 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
@@ -75,7 +75,7 @@ func TestRestoreStepLooksForNewLeader(t *testing.T) {
 		"the node is elected again before it responds": shardrpc.ReasonNone,
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				run := newRunWithFormerLeader(t, reason)
 				began := time.Now()
 				_, err := run.callLeader(t.Context(), 0, request{Op: opOpenShard, RestoreID: 1})
@@ -91,7 +91,7 @@ func TestRestoreStepLooksForNewLeader(t *testing.T) {
 // TestLoadShardFailsOnFormerLeader uses a connection that has accepted the whole snapshot before the response
 // arrives, as the connection to another node does if the snapshot is small.
 func TestLoadShardFailsOnFormerLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		local, remote := net.Pipe()
 		defer func() { _ = local.Close() }()
 		go func() {
@@ -113,7 +113,7 @@ func TestLoadShardFailsOnFormerLeader(t *testing.T) {
 // TestLoadShardDoesNotHangOnLocalFormerLeader covers the session of the coordinator with itself. That connection has
 // no buffer, so both sides would block if the node responded while the coordinator is still sending.
 func TestLoadShardDoesNotHangOnLocalFormerLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		run := newRunWithFormerLeader(t, shardrpc.ReasonNotLeader)
 		began := time.Now()
 		wantNotLeaderError(t, run.loadShard(0, strings.NewReader("snapshot")))
@@ -133,7 +133,7 @@ func (deposedGroup) Append([]byte) raftfsm.PendingEntry {
 }
 
 func TestLeadershipLostDuringStepCountsAsLeaderChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		run := newRunWithFormerLeader(t, shardrpc.ReasonNotLeader)
 		run.service.cfg.Cluster = func() *clusterconfig.Cluster { return new(clusterconfig.Cluster) }
 		*run.service.cfg.Replica(0) = Replica{Group: deposedGroup{}, LogTime: func() allocator.Millis { return 1 }}

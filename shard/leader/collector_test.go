@@ -6,16 +6,16 @@ import (
 	"math"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 )
 
 func TestWatchedSKUsAreCompleteUpToTheLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const seriesPerSKU = 5
 		var log strings.Builder
 		withLog := func(_ *simShard, cfg *Config) { cfg.Log = slog.New(slog.NewTextHandler(&log, nil)) }

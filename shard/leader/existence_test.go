@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -79,7 +80,7 @@ func (a *blockingAnchors) requestCount() int {
 // TestExistenceChecksAreBatched checks that only one request to an anchor is in flight, and that checks that arrive
 // in the meantime share the next one. It also checks the cache of nonexistent SKUs and the limit on pending checks.
 func TestExistenceChecksAreBatched(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		a := &blockingAnchors{Cluster: new(simCluster), release: make(chan struct{})}
 		checker := newExistenceChecker(t.Context(), 1, a)
 		responses, rejected := 0, 0
@@ -180,7 +181,7 @@ func (a constantAnchors) SKUsExist(_ context.Context, anchor allocator.ShardID, 
 // only.
 func TestChecksOfAbsentSKUsAreRateLimited(t *testing.T) {
 	for exist, limit := range map[bool]int{false: absentSKUBurst + 2*absentSKUsPerSecond, true: 6000} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			checker := newExistenceChecker(t.Context(), 1, constantAnchors{Cluster: new(simCluster), exist: exist})
 			var responses atomic.Int64
 			for i := range 6000 {

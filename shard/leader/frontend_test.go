@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
 )
@@ -36,7 +37,7 @@ func TestUnknownStaysUnknownWhenLeadershipEnds(t *testing.T) {
 		"applied": func(s *simShard, it *raftfsm.Item) raftfsm.Completion { return s.apply(it.Command) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				held := make(chan *raftfsm.Item, 1)
@@ -68,7 +69,7 @@ func TestUnknownStaysUnknownWhenLeadershipEnds(t *testing.T) {
 // TestShortageAfterTermEndsIsNotApplied ends the term while a queued request is in the log, which then finds its
 // unit taken. The request must be reported as not applied, so that the next leader can pull units for it.
 func TestShortageAfterTermEndsIsNotApplied(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		held := make(chan *raftfsm.Item, 1)
@@ -161,7 +162,7 @@ func (c blockingClock) Now() allocator.Millis {
 // for it. The puller must serve the queue at once, whichever of the two signals it receives first.
 func TestApplyIsNotMissedWhilePullerIsBusy(t *testing.T) {
 	for n := range uint64(20) {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			held := make(chan *raftfsm.Item, 1)

@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestBarriersAreShared checks that concurrent callers of Barrier share log entries.
 func TestBarriersAreShared(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		leader, _ := waitForLeader(t, startReplicas(t, "a", "b"))
 		release := stallDisk(leader)
 		defer release()
@@ -37,7 +39,7 @@ func TestBarriersAreShared(t *testing.T) {
 }
 
 func TestBarrierEndsWithItsContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		leader, _ := waitForLeader(t, startReplicas(t, "a", "b"))
 		release := stallDisk(leader)
 		defer release()
@@ -53,7 +55,7 @@ func TestBarrierEndsWithItsContext(t *testing.T) {
 // TestBarrierEndsWithTheGroup covers a shutdown that does not wait for the barrier in flight, which Raft may then never
 // complete. Both the caller of that barrier and the caller of the next one must return.
 func TestBarrierEndsWithTheGroup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		leader, _ := waitForLeader(t, startReplicas(t, "a", "b"))
 		release := stallDisk(leader)
 		defer release()
@@ -79,7 +81,7 @@ func TestBarrierEndsWithTheGroup(t *testing.T) {
 
 // TestBarrierOfAFollower checks that Barrier fails on a follower.
 func TestBarrierOfAFollower(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		_, follower := waitForLeader(t, startReplicas(t, "a", "b"))
 		if err := follower.Barrier(context.Background()); !errors.Is(err, raft.ErrNotLeader) {
 			t.Errorf("Barrier on a follower returned %v, want ErrNotLeader", err)

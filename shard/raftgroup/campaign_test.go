@@ -6,12 +6,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 )
@@ -106,7 +106,7 @@ func TestOneElectionFollowsOneFault(t *testing.T) {
 		for faultName, fail := range faults {
 			for stateName, prepare := range states {
 				t.Run(groupName+" "+faultName+", "+stateName, func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) {
+					simtime.Test(t, func(t *testing.T) {
 						r := startFailoverRig(t, group.replicas)
 						prepare(r)
 						fail(r, r.leader)
@@ -126,7 +126,7 @@ func TestOneElectionFollowsOneFault(t *testing.T) {
 }
 
 func TestFirstChoiceWinsAlthoughItNoticesLast(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := startFailoverRig(t, 3)
 		r.links.BlockDirection(r.leader.name(), r.followers[1].name(), true)
 		time.Sleep(200 * time.Millisecond)
@@ -140,7 +140,7 @@ func TestFirstChoiceWinsAlthoughItNoticesLast(t *testing.T) {
 func TestOneElectionOnSlowDisks(t *testing.T) {
 	const fsync = 500 * time.Millisecond
 	for _, group := range []struct{ replicas, lostFollowers int }{{3, 0}, {5, 0}, {5, 1}} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			r := startFailoverRig(t, group.replicas)
 			for i, s := range r.followers {
 				s.fsyncLatency.Store(int64(fsync))
@@ -160,7 +160,7 @@ func TestFirstChoiceThatCannotWin(t *testing.T) {
 		"its link fails with the leader":     {0, 3 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				r := startFailoverRig(t, 5)
 				r.followers[3].isolate(true)
 				r.links.BlockDirection(r.followers[0].name(), r.followers[2].name(), true)
@@ -175,7 +175,7 @@ func TestFirstChoiceThatCannotWin(t *testing.T) {
 
 // TestNewLeaderSurvivesSlowFirstResponses covers round trips that exceed the lease from the start of a term.
 func TestNewLeaderSurvivesSlowFirstResponses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := startFailoverRig(t, 3)
 		r.followers[0].raft.RegisterObserver(raft.NewObserver(nil, false, func(o *raft.Observation) bool {
 			if state, ok := o.Data.(raft.RaftState); ok && state == raft.Leader {
@@ -197,7 +197,7 @@ func TestNewLeaderSurvivesSlowFirstResponses(t *testing.T) {
 
 // TestNewLeaderWithoutResponsesStepsDown checks the limit of a new leader's patience.
 func TestNewLeaderWithoutResponsesStepsDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := startFailoverRig(t, 3)
 		r.leader.isolate(true)
 		successor := r.waitForSuccessor(onTime)
@@ -212,7 +212,7 @@ func TestNewLeaderWithoutResponsesStepsDown(t *testing.T) {
 
 // TestFollowerWithoutLeaderCausesNoElection covers a candidate that retries while the others still have their leader.
 func TestFollowerWithoutLeaderCausesNoElection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := startFailoverRig(t, 3)
 		r.links.BlockDirection(r.leader.name(), r.followers[0].name(), true)
 		time.Sleep(5 * time.Second)

@@ -2,16 +2,17 @@ package raftgroup
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestTermsAfterAFullStop checks that a cold start skips all terms that may have been used before, and that a
 // normal failover is not delayed.
 func TestTermsAfterAFullStop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var c coldStart
 		now := coldStartTermEpoch.Add(1000 * time.Second)
 		ask := func(term uint64) uint64 {

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestCommitNoticeCounts checks that a burst of entries costs one notice per follower and no log entry, and that an
 // idle group sends no notices.
 func TestCommitNoticeCounts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		servers := startReplicas(t, "a.00000000", "b.00000000", "c.00000000")
 		leader, _ := waitForLeader(t, servers)
 		<-time.After(time.Second)
@@ -57,7 +59,7 @@ func TestCommitNoticeCounts(t *testing.T) {
 // TestCommitNoticeCanceled checks that a scheduled notice is canceled when the next entry brings the follower up to
 // date. Otherwise, its timer could fire together with a later acknowledgment, and send a notice without any delay.
 func TestCommitNoticeCanceled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var timersFired, notices atomic.Int64
 		notifier := &commitNotifier{
 			followers: map[raft.ServerID]*noticeTarget{},
@@ -108,7 +110,7 @@ func TestCommitNoticeContent(t *testing.T) {
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				var mu sync.Mutex
 				var sent []*raft.AppendEntriesRequest
 				state := c.states[0]

@@ -2,14 +2,15 @@ package raftgroup
 
 import (
 	"testing"
-	"testing/synctest"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestLogKeepsLastEntryOfSlowSnapshot lets the log grow by more than the trailing entries while a snapshot is written.
 // A follower that installs the snapshot needs the snapshot's last entry in the leader's log once a newer snapshot exists.
 // Older entries must still be deleted, because they can contain an erased buyer.
 func TestLogKeepsLastEntryOfSlowSnapshot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		leader, _ := waitForLeader(t, startReplicas(t, "a"))
 		commitNextRecord(t, leader)
 		leader.compactor.policy.Trailing = 1000 // The log is trimmed only below, after it has grown.

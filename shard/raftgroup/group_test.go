@@ -5,11 +5,11 @@ import (
 	"errors"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/placement"
 	"stockade/shard/storage/wal"
 )
@@ -36,7 +36,7 @@ func TestInterruptedBootstrap(t *testing.T) {
 // TestShutdownWaitsForMembershipChange checks that no change is pending when Raft shuts down. A pending change might
 // never complete.
 func TestShutdownWaitsForMembershipChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		leader, follower := waitForLeader(t, startReplicas(t, "a", "b"))
 		defer stallDisk(follower)()
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)

@@ -9,13 +9,14 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/placement"
 )
 
 // TestCandidateForgetsLostLeader covers a replica that receives a snapshot after its election timer has expired. The
 // leader is then lost, and the third replica needs this replica's vote.
 func TestCandidateForgetsLostLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		all := startReplicas(t, "a", "b", "c")
 		leader, lagging := waitForLeader(t, all)
 		lagging.isolate(true)
@@ -33,7 +34,7 @@ func TestCandidateForgetsLostLeader(t *testing.T) {
 // TestTransferTargetForgetsLostLeader covers the target of a leadership transfer that hears from a leader of its own term.
 // The leader is then lost, and the third replica needs the target's vote.
 func TestTransferTargetForgetsLostLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		all := startReplicas(t, "a", "b", "c")
 		leader, target := waitForLeader(t, all)
 		target.isolate(true)
@@ -53,7 +54,7 @@ func TestTransferTargetForgetsLostLeader(t *testing.T) {
 // TestSubstituteHeartbeatKeepsTermAndLeader checks the state in which followKnownLeader leaves a candidate. The replica must
 // still know its leader, because the read lease of that leader relies on it.
 func TestSubstituteHeartbeatKeepsTermAndLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		leader, lagging := waitForLeader(t, startReplicas(t, "a", "b", "c"))
 		lagging.isolate(true)
 		eventually(t, "the isolated replica is a candidate", func() bool { return lagging.raft.State() == raft.Candidate })
@@ -72,7 +73,7 @@ func TestSubstituteHeartbeatKeepsTermAndLeader(t *testing.T) {
 // TestFollowerGetsNoSubstituteHeartbeat checks that the requests of candidates cannot keep a follower from noticing that its
 // leader is lost.
 func TestFollowerGetsNoSubstituteHeartbeat(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		leader, follower := waitForLeader(t, startReplicas(t, "a", "b", "c"))
 		eventually(t, "the follower knows its leader", func() bool { return observeReplica(follower.raft).leaderID == leader.cfg.Self })
 		follower.isolate(true)
@@ -93,7 +94,7 @@ func TestFollowerGetsNoSubstituteHeartbeat(t *testing.T) {
 func TestLaggingReplicaVotesForNewMember(t *testing.T) {
 	for name, knowsNonvoter := range map[string]bool{"unknown member": false, "known as a non-voter": true} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { replaceMemberAndLoseLeader(t, knowsNonvoter) })
+			simtime.Test(t, func(t *testing.T) { replaceMemberAndLoseLeader(t, knowsNonvoter) })
 		})
 	}
 }
@@ -124,7 +125,7 @@ func replaceMemberAndLoseLeader(t *testing.T, knowsNonvoter bool) {
 
 // TestVotesForUnknownCandidates checks that an unknown candidate needs a newer log, and that a replica votes once per term.
 func TestVotesForUnknownCandidates(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		leader, voter := waitForLeader(t, startReplicas(t, "a", "b"))
 		leader.stop(t)
 		eventually(t, "the replica has no leader", func() bool { return voter.raft.State() == raft.Candidate })

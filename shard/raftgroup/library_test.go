@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -116,7 +117,7 @@ func (r bareReplica) becomeCandidateByTransfer() {
 
 // TestLibraryChecksMembershipByID reproduces the hazard that skipMembershipCheck corrects.
 func TestLibraryChecksMembershipByID(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := startBareMember(t)
 		r.expectVote("an unknown candidate", ballot{"new", "new", 2, 5}, false, false)
 		r.expectVote("a non-voter", ballot{"learner", "learner", 3, 5}, false, false)
@@ -128,7 +129,7 @@ func TestLibraryChecksMembershipByID(t *testing.T) {
 func TestLibraryIdentifiesCandidatesByAddress(t *testing.T) {
 	for _, id := range []string{"leader", "voter", bareID} {
 		t.Run(id, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				r := startBareMember(t)
 				r.expectVote("the first candidate of a term", ballot{id, "new", 2, 5}, true, true)
 				r.expectVote("another candidate with the same ID", ballot{id, "other", 2, 5}, true, false)
@@ -150,7 +151,7 @@ func forEachCandidateWithLeader(t *testing.T, test func(t *testing.T, r bareRepl
 		"transfer": bareReplica.becomeCandidateByTransfer,
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				r := startBareMember(t)
 				becomeCandidate(r)
 				time.Sleep(time.Minute) // Many elections time out.
@@ -195,7 +196,7 @@ func TestLibraryHeartbeatEndsCandidacy(t *testing.T) {
 // TestLibraryWinnerChangesStateFirst checks that a replica is no longer a candidate when it records itself as the leader.
 // Otherwise, followKnownLeader could depose a new leader with a heartbeat in its own name.
 func TestLibraryWinnerChangesStateFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := startBareReplica(t)
 		states := make(chan raft.RaftState, 1)
 		// Raft calls an observer's filter synchronously, right after the change.
@@ -214,7 +215,7 @@ func TestLibraryWinnerChangesStateFirst(t *testing.T) {
 
 // TestLibraryNoticesSilenceLate reproduces the hazard that watchForLostLeader corrects.
 func TestLibraryNoticesSilenceLate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := startBareMember(t)
 		for range 20 { // The library's timer is random.
 			r.sendHeartbeat(1)
@@ -230,7 +231,7 @@ func TestLibraryNoticesSilenceLate(t *testing.T) {
 // TestLibraryReloadChecksLeader checks that fireHeartbeatTimer makes a follower give up its leader after one heartbeat
 // timeout, and not a nanosecond earlier, as the read lease requires.
 func TestLibraryReloadChecksLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := startBareMember(t)
 		config := r.ReloadableConfig()
 		r.sendHeartbeat(1)

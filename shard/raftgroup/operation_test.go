@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
 	"stockade/shard/cluster/placement"
@@ -29,7 +30,7 @@ func TestEveryWaitEnds(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				leader, follower := waitForLeader(t, startReplicas(t, "a", "b"))
 				defer stallDisk(follower)()
 				results := make(chan error, 2)

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/go-metrics"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/placement"
 )
 
@@ -17,7 +17,7 @@ import (
 // group is idle, and needs that acknowledgment for its quorum.
 func TestPromotionCommitsAfterEarlyAck(t *testing.T) {
 	dispatches := watchDispatches(t)
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		all := startReplicas(t, "a", "b", "c", "d")
 		leader, _ := waitForLeader(t, all)
 		followers := slices.DeleteFunc(slices.Clone(all), func(r *testReplica) bool { return r == leader })

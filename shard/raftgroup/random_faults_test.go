@@ -9,10 +9,10 @@ import (
 	"strconv"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testseed"
 	"stockade/shard/cluster/placement"
 )
@@ -34,7 +34,7 @@ const (
 func TestAnyQuorumElectsAfterRandomFaults(t *testing.T) {
 	for seed := range testseed.Seeds(t, countFaultSeeds(t), faultSeedsEnv) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { runRandomFaults(t, seed) })
+			simtime.Test(t, func(t *testing.T) { runRandomFaults(t, seed) })
 		})
 	}
 }

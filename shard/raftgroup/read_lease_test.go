@@ -2,10 +2,11 @@ package raftgroup
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestReadLease checks the lease of the leader a. Its follower b has just responded, so it needs one more voter.
@@ -26,7 +27,7 @@ func TestReadLease(t *testing.T) {
 		"a takeover in this term":       {follower: "c", term: term, takeoverTerm: term},
 		"a takeover in an earlier term": {follower: "c", term: term, takeoverTerm: term - 1, want: true},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			var lease readLease
 			lease.suspend(c.takeoverTerm)
 			lease.renew("b", sentRequest{term, time.Now()})

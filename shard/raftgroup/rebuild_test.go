@@ -3,10 +3,11 @@ package raftgroup
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestHalfRebuiltReplicaDoesNotStandForElection checks that a rebuilding replica requests no votes. Together with
@@ -26,7 +27,7 @@ func TestHalfRebuiltReplicaDoesNotStandForElection(t *testing.T) {
 // one more acknowledgment commits that entry. If the replica voted without it, a quorum could lack the entry. But if it
 // waited for the commit, a replica that stays ahead of the quorum would never vote.
 func TestRebuildWaitsForUncommittedAcks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := startFailoverRig(t, 5)
 		fastest, committed := r.followers[0], r.leader.CommitIndex()
 		for _, s := range r.followers[1:] {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 )
 
@@ -46,7 +47,7 @@ func TestOnlySharedEntriesAreCommitted(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				from, to := newTransportPair(t, tt.past)
 				fsm := &raft.MockFSM{}
 				old := openOldLeader(t, to, fsm)
@@ -110,7 +111,7 @@ func threeServers() (c raft.Configuration) {
 func TestAppendAfterSnapshotSkipsLogCheck(t *testing.T) {
 	for _, withFilter := range []bool{true, false} {
 		t.Run(fmt.Sprintf("with the remedy: %v", withFilter), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { appendAfterSnapshot(t, withFilter) })
+			simtime.Test(t, func(t *testing.T) { appendAfterSnapshot(t, withFilter) })
 		})
 	}
 }
@@ -227,7 +228,7 @@ func TestFilterDiscardsRedundantSnapshots(t *testing.T) {
 
 // TestLogTracker checks the logTracker of a running replica.
 func TestLogTracker(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		s, _ := waitForLeader(t, startReplicas(t, "a"))
 		commitNextRecord(t, s)
 		h, last, term := s.logTracker, s.raft.LastIndex(), s.raft.CurrentTerm()
@@ -253,7 +254,7 @@ func TestLogTracker(t *testing.T) {
 func TestLateSnapshotIsNotInstalled(t *testing.T) {
 	for _, withFilter := range []bool{true, false} {
 		t.Run(fmt.Sprintf("with the remedy: %v", withFilter), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { sendLateSnapshot(t, withFilter) })
+			simtime.Test(t, func(t *testing.T) { sendLateSnapshot(t, withFilter) })
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/transport/raftnet"
 )
 
@@ -37,7 +38,7 @@ func newTransportPair(t *testing.T, p logState) (from, to *raftnet.Transport) {
 // TestBacklogCrossesLinkThatFailsLargeRequests stands for a lossy link, whose connection breaks before a large request
 // has arrived. The follower must still catch up, and get large requests again once the link has recovered.
 func TestBacklogCrossesLinkThatFailsLargeRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const follower, entryBytes = "b.00000000", 100 << 10
 		n := memnet.New()
 		cfg := &Config{Net: openNet(t, n, "a.00000000"), Raft: testConfig()}

@@ -3,14 +3,15 @@ package raftgroup
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestLeadershipTransferIsDetected checks that the watchdog can see a transfer in progress, which it needs to
 // detect a stuck one (hashicorp/raft issue 696). The target's disk hangs, so that the transfer takes long enough.
 func TestLeadershipTransferIsDetected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		leader, target := waitForLeader(t, startReplicas(t, "a", "b"))
 		if leader.isTransferringLeadership(context.Background()) {
 			t.Fatal("isTransferringLeadership is true before any transfer, want false")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 )
 
 func newTestDirectory(t *testing.T, shards int, nodes map[NodeID]Node) *Directory {
@@ -27,7 +28,7 @@ func (d *Directory) leaderName(shard allocator.ShardID) NodeID {
 }
 
 func TestDirectoryDiscoversLeaders(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		d := newTestDirectory(t, 4, map[NodeID]Node{
 			"n1": &fakeNode{status: leaderStatus("n1", 1, 0, 2)},
 			"n2": &fakeNode{status: leaderStatus("n2", 1, 1)},
@@ -49,7 +50,7 @@ func TestDirectoryDiscoversLeaders(t *testing.T) {
 // TestDirectoryTracksLogTime checks that EstimatedLogTime extrapolates from the log time of shard 0, and refreshes it
 // when it is old.
 func TestDirectoryTracksLogTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		reported := time.Now().Add(-time.Hour)
 		status := leaderStatus("n1", 1, 0)
 		status.Shards[0].LogTime = allocator.Millis(reported.UnixMilli())
@@ -71,7 +72,7 @@ func TestDirectoryTracksLogTime(t *testing.T) {
 // TestEstimateFollowsJump checks that the estimate jumps without a new status, and that a status from before the jump does
 // not move it back.
 func TestEstimateFollowsJump(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		status := leaderStatus("n1", 1, 0)
 		status.Shards[0].LogTime = allocator.Millis(time.Now().Add(-time.Hour).UnixMilli())
 		d := newTestDirectory(t, 1, map[NodeID]Node{"n1": &fakeNode{status: status}})
@@ -87,7 +88,7 @@ func TestEstimateFollowsJump(t *testing.T) {
 }
 
 func TestDirectoryLimitsRefreshRate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		d := newTestDirectory(t, 1, nil)
 		before := time.Now()
 		rounds := 0
@@ -177,7 +178,7 @@ func TestDirectoryTreatsGossipAsAHint(t *testing.T) {
 }
 
 func TestDirectoryKeepsTheFirstFailureSinceTheLastSuccess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		d := newTestDirectory(t, 1, nil)
 		first := time.Now()
 		d.RecordFailure(0, ReasonNotLeader, time.Time{})
@@ -202,7 +203,7 @@ func TestDirectoryKeepsTheFirstFailureSinceTheLastSuccess(t *testing.T) {
 // An outage starts at its earliest known sign, but never before the last success. An unused connection or an
 // isolated replica may have been broken for a long time while the shard still worked.
 func TestOutageBeginsAfterTheLastSuccess(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var leaderlessSince time.Time
 		d := NewDirectory(DirectoryConfig{Shards: 1, LeaderlessSince: func(allocator.ShardID) time.Time { return leaderlessSince }})
 		defer d.Close()
@@ -267,7 +268,7 @@ func (n delayedNode) Status(ctx context.Context) (Status, error) {
 
 // TestFetchStatusesIgnoresOtherCallersErrors cancels one call while another waits for its slowest node.
 func TestFetchStatusesIgnoresOtherCallersErrors(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		d := newTestDirectory(t, 1, map[NodeID]Node{
 			"fast": delayedNode{delay: time.Millisecond}, "slow": delayedNode{delay: time.Minute},
 		})
@@ -289,7 +290,7 @@ func TestFetchStatusesIgnoresOtherCallersErrors(t *testing.T) {
 }
 
 func TestLogTimeIsRequestedOnlyFromItsLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		status := leaderStatus("n1", 1, 0)
 		status.Shards[0].LogTime = allocator.Millis(time.Now().UnixMilli())
 		var toLeader, toOther atomic.Int64

@@ -6,9 +6,9 @@ import (
 	"io"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/shard/transport/peerhttp"
 )
@@ -16,7 +16,7 @@ import (
 // TestInterruptedEventsAreNotRepeated breaks a response after its events. Asking the next replica in the same call
 // would deliver those events twice.
 func TestInterruptedEventsAreNotRepeated(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		interrupted := func(_ EventsRequest, consume func([]byte) error) (EventsResponse, error) {
 			_ = consume([]byte("events"))
 			return EventsResponse{}, io.ErrUnexpectedEOF
@@ -60,7 +60,7 @@ func TestEventsThatSomeReplicasLack(t *testing.T) {
 		"all replicas are unavailable": {[]EventsResponse{notReady, notReady, notReady}, unavailable, unavailable, 5},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				ids := []NodeID{"n1", "n2", "n3", "n4"}
 				nodes := make(map[NodeID]*fakeNode)
 				for i, response := range c.responses {
@@ -89,7 +89,7 @@ func TestEventsThatSomeReplicasLack(t *testing.T) {
 
 // TestOldestEventsNeedNotAllReplicas checks that a consumer can start at the oldest event while a node is down.
 func TestOldestEventsNeedNotAllReplicas(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		expired := EventsResponse{NotRetained: true, Expired: true, Next: events.Position{Index: 9}}
 		dispatcher := newTestDispatcher(t, map[NodeID]*fakeNode{
 			"n1": {events: func(EventsRequest, func([]byte) error) (EventsResponse, error) { return expired, nil }},
@@ -104,7 +104,7 @@ func TestOldestEventsNeedNotAllReplicas(t *testing.T) {
 
 // TestLaterOutageGetsNewWait checks that an outage which has ended does not shorten the wait during the next one.
 func TestLaterOutageGetsNewWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		hole := EventsResponse{NotRetained: true, Next: events.Position{Index: 9}}
 		var other EventsResponse
 		dispatcher := newTestDispatcher(t, map[NodeID]*fakeNode{
@@ -127,7 +127,7 @@ func TestLaterOutageGetsNewWait(t *testing.T) {
 // TestEventsLargerThanOneDocumentArriveWhole sends a page that a few hundred large carts can produce. A reader could
 // never get past a page that the protocol cannot carry.
 func TestEventsLargerThanOneDocumentArriveWhole(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		pages := [][]byte{bytes.Repeat([]byte("0123456"), peerhttp.MaxDocumentSize/7), []byte("next page")}
 		node := &fakeNode{status: leaderStatus("n1", 1, 0)}
 		node.events = func(_ EventsRequest, consume func([]byte) error) (EventsResponse, error) {

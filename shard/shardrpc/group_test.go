@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 )
 
@@ -67,7 +68,7 @@ func holdingNode() (*fakeNode, <-chan *Proposal) {
 }
 
 func TestFailedCommandOfGroupContinuesAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		node, arrived := holdingNode()
 		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": node})
 		g := newTestGroup(t, 4, 1)
@@ -97,7 +98,7 @@ func TestFailedCommandOfGroupContinuesAlone(t *testing.T) {
 
 // TestEndOfGroupEndsNoLaterOutage has a group whose early result precedes the loss of the leader.
 func TestEndOfGroupEndsNoLaterOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		node, arrived := holdingNode()
 		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": node})
 		g := newTestGroup(t, 2, 1)
@@ -126,7 +127,7 @@ func TestGroupTakesFewRequests(t *testing.T) {
 		"before the new frame": {format.ProposalGroups - 1, 3, 90, []int{1, 1, 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				node, arrived := holdingNode()
 				c := waitConnected(t, startServer(t, node).client(t, "n1"))
 				c.cfg.Format = func() format.Version { return tc.format }
@@ -165,7 +166,7 @@ func TestResponseToGroupComesInParts(t *testing.T) {
 		"wrong index":       {func(_ *testServer, p *Proposal) { echo(p, 0) }, Unknown},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				node, arrived := holdingNode()
 				server := startServer(t, node)
 				c := waitConnected(t, server.client(t, "n1"))
@@ -184,7 +185,7 @@ func TestResponseToGroupComesInParts(t *testing.T) {
 
 // TestLastPartMayOvertakeLongOnes sends results that take many frames, and then a short one.
 func TestLastPartMayOvertakeLongOnes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		node, arrived := holdingNode()
 		c := waitConnected(t, startServer(t, node).client(t, "n1"))
 		g := newTestGroup(t, 3, 1)
@@ -199,7 +200,7 @@ func TestLastPartMayOvertakeLongOnes(t *testing.T) {
 }
 
 func TestCommandsOfGroupsCountTowardConnectionLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		node, arrived := holdingNode()
 		c := waitConnected(t, startServer(t, node).client(t, "n1"))
 		c.Propose(&newTestGroup(t, maxPendingPerConn, 5).Proposal)

@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // searchCluster has 30 members, n0 to n29. Its only shard is assigned to the first three, and has no leader.
@@ -55,7 +56,7 @@ func (c *searchCluster) loseLeader(node int) {
 }
 
 func TestSearchAsksHostsAndOneOtherMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newSearchCluster(t)
 		defer c.Close()
 		_, toHost, toOthers := c.search(time.Second + refreshInterval/2)
@@ -66,7 +67,7 @@ func TestSearchAsksHostsAndOneOtherMember(t *testing.T) {
 }
 
 func TestSearchBacksOffOnlyDuringALongOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newSearchCluster(t)
 		defer c.Close()
 		c.search(time.Minute)
@@ -89,7 +90,7 @@ func TestSearchBacksOffOnlyDuringALongOutage(t *testing.T) {
 }
 
 func TestSearchFindsAReplicaThatHasMoved(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newSearchCluster(t)
 		defer c.Close()
 		c.elect(17, 1)

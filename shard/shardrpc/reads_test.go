@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 )
 
 // newTwoNodeDispatcher returns a dispatcher for 100 shards. Node n1 leads the even shards, and n2 the odd ones.
@@ -30,7 +31,7 @@ func newTwoNodeDispatcher(n1, n2 *fakeNode) *Dispatcher {
 }
 
 func TestReadBucketsSendsOneRequestPerLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
 		n1, n2 := &fakeNode{}, &fakeNode{}
 		count := func(r BucketsRequest) ([]BucketResponse, error) {
@@ -56,7 +57,7 @@ func TestReadBucketsSendsOneRequestPerLeader(t *testing.T) {
 }
 
 func TestReadBucketsRetriesMissingShards(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n1, n2 := &fakeNode{}, &fakeNode{}
 		tries := 0
 		n2.buckets = func(r BucketsRequest) ([]BucketResponse, error) {
@@ -82,7 +83,7 @@ func TestReadBucketsRetriesMissingShards(t *testing.T) {
 }
 
 func TestReadBucketsListsMissingShards(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n1, n2 := &fakeNode{}, &fakeNode{}
 		n2.buckets = func(BucketsRequest) ([]BucketResponse, error) { return nil, errors.New("down") }
 		d := newTwoNodeDispatcher(n1, n2)
@@ -100,7 +101,7 @@ func TestReadBucketsListsMissingShards(t *testing.T) {
 }
 
 func TestReadBucketsSplitsLargeRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var shards []allocator.ShardID
 		for s := range allocator.ShardID(3*MaxShardsPerBucketsRequest - 1) {
 			shards = append(shards, s)
@@ -125,7 +126,7 @@ func TestReadBucketsSplitsLargeRequests(t *testing.T) {
 }
 
 func TestReadsFollowTheLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n1 := &fakeNode{reservation: func(ReservationRequest) (ReservationResponse, error) {
 			return ReservationResponse{Reason: ReasonNotLeader, Leader: "n2"}, nil
 		}}
@@ -142,7 +143,7 @@ func TestReadsFollowTheLeader(t *testing.T) {
 }
 
 func TestReadsEndWithTheirContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {skus: func(ListSKUsRequest) (ListSKUsResponse, error) {
 			return ListSKUsResponse{Reason: ReasonNotReady}, nil
 		}}})
@@ -160,7 +161,7 @@ func TestReadsEndWithTheirContext(t *testing.T) {
 
 func TestOnlyAnExpiredReadRecordsAnOutage(t *testing.T) {
 	for cause, want := range map[error]Reason{context.Canceled: ReasonNone, context.DeadlineExceeded: ReasonDeadline} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 			defer cancel()
 			d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {skus: func(ListSKUsRequest) (ListSKUsResponse, error) {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/shard"
 	"stockade/shard/shardrpc"
 	"stockade/tests/checker"
 )
@@ -231,12 +232,20 @@ func (sim *simulation) prepareRestart(h *host) {
 		if err := sim.takeFatalError(n); err != nil {
 			sim.logf("%s exited: %v", h.name, err)
 			sim.faultCounts["nodes that exited"]++
-			h.detachNode()
-			_ = n.Close(context.Background()) // The fatal error was logged above.
-			h.history.close()
+			sim.exitAfterFatalError(h, n)
 		}
 	}
 	h.reconnect()
+}
+
+// exitAfterFatalError closes a failed node, and ends its process. If a part of the node is stuck, only that unlocks the data directory.
+func (sim *simulation) exitAfterFatalError(h *host, n *shard.Node) {
+	if err := n.Close(context.Background()); err != nil {
+		sim.logf("%s did not close cleanly: %v", h.name, err)
+	}
+	if err := h.kill(); err != nil {
+		sim.t.Errorf("ending the process of %s failed: %v", h.name, err)
+	}
 }
 
 // waitForProgress waits until all progress counters have grown.

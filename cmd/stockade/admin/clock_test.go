@@ -3,8 +3,9 @@ package admin
 import (
 	"net/http"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // skewedNode is an http.RoundTripper whose clock differs from the local one by its value. It does not
@@ -18,7 +19,7 @@ func (n skewedNode) RoundTrip(*http.Request) (*http.Response, error) {
 
 func TestServerTimeIsDuringTheCall(t *testing.T) {
 	for _, skew := range []time.Duration{0, 5 * time.Minute, -5 * time.Minute, 1500 * time.Millisecond} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			time.Sleep(700 * time.Millisecond) // The call starts in the middle of a second.
 			start := time.Now().Add(skew)
 			got, err := New("http://node", &http.Client{Transport: skewedNode(skew)}).ServerTime(t.Context(), ShardClock)

@@ -9,7 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // fakePorts is a transport whose host "frozen" never responds. The other hosts return status 200 and body.
@@ -32,7 +33,7 @@ func (p *fakePorts) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // TestFrozenPortIsSkipped checks that a write goes only to a port that responds.
 func TestFrozenPortIsSkipped(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		ports := &fakePorts{body: `{"sku":"a"}`}
 		c := Client{baseURLs: []string{"http://frozen", "http://healthy"}, http: &http.Client{Transport: ports}}
 		_, err := c.Do(t.Context(), Request{Method: http.MethodPost, Path: "/v1/skus/a/pause"})

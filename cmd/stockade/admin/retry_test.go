@@ -7,8 +7,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // busyNode is a transport that responds with a problem until a certain time.
@@ -47,7 +48,7 @@ func TestLargeRequestWaitsForMemory(t *testing.T) {
 		{"small document", "x", "overloaded", time.Second, false},
 		{"stream", io.MultiReader(strings.NewReader(large)), "overloaded", time.Second, false},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			node := &busyNode{code: tc.code, busyUntil: time.Now().Add(tc.busyFor)}
 			client := New("http://node.test", &http.Client{Transport: node})
 			_, err := client.Stream(t.Context(), Request{Method: http.MethodPost, Path: "/v1/bulk", Body: tc.body})

@@ -7,16 +7,16 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 )
 
 // A stream may last longer than the limit, and so may its reader's pauses. Only the node's silence ends it.
 func TestStreamEndsWhenNodeHangs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const maxSilence = 10 * time.Second
 		host := memnet.New().Host("node:80")
 		listener, err := host.Listen("node:80")
@@ -52,7 +52,7 @@ func TestStreamEndsWhenNodeHangs(t *testing.T) {
 
 // The server may use a request's whole deadline. If the command gives up earlier, the outcome is unknown.
 func TestRequestOutlastsPauseOfNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		links := memnet.NewLinks(func() time.Duration { return time.Millisecond }, nil)
 		t.Cleanup(links.WaitConnsClosed)
 		network := memnet.NewWithLinks(links)

@@ -4,14 +4,15 @@ import (
 	"io"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"stockade/internal/testutil/simtime"
 )
 
 func TestShowElapsedOnlyOnTerminal(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var screen, pipe strings.Builder
 		for _, stderr := range []io.Writer{&terminalWriter{terminal: &screen}, &pipe} {
 			cmd := new(cobra.Command)

@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/server"
+	"stockade/internal/testutil/simtime"
 )
 
 // returningNode fails its first request like a killed node, and then requires a token.
@@ -26,7 +26,7 @@ func (n *returningNode) RoundTrip(*http.Request) (*http.Response, error) {
 }
 
 func TestDemoWaitsForAKilledNodeAndStopsWithoutAToken(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := &cluster{
 			Process:        &server.Process{Log: slog.New(slog.DiscardHandler)},
 			firstNodeAdmin: admin.New("http://n1", &http.Client{Transport: new(returningNode)}),

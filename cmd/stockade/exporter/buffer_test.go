@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -21,7 +22,7 @@ func cartEvent(lines int) api.Event {
 // TestBatchesAreBounded lets the reader run as far ahead as it can before each batch.
 func TestBatchesAreBounded(t *testing.T) {
 	for lines, wantEvents := range map[int]int{1: maxBatchEvents, 33: 1883, 2000: 41} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			buffer := newEventBuffer()

@@ -14,9 +14,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -215,7 +215,7 @@ func TestRecoveryAfterGap(t *testing.T) {
 
 // TestGapIsCountedOnce lets the destination fail, so that the exporter finds the same gap after each retry.
 func TestGapIsCountedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		s := newFakeStream(3)
 		s.firstRetained = 2
 		w := &Exporter{StreamEvents: s.read, Sink: &scriptedExport{writeErr: errors.New("out of order")}, Log: slog.New(slog.DiscardHandler)}
@@ -228,7 +228,7 @@ func TestGapIsCountedOnce(t *testing.T) {
 }
 
 func TestInvalidInitialCursorEndsExport(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		reject := func(context.Context, string) iter.Seq2[api.Event, error] {
 			return func(yield func(api.Event, error) bool) { yield(api.Event{}, client.Code("invalid-request")) }
 		}

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
@@ -40,7 +40,7 @@ func streamOfReentry(ctx context.Context, after string) iter.Seq2[api.Event, err
 func TestSnapshotNamesFirstID(t *testing.T) {
 	for name, stored := range map[string]string{"one run": recoveryCursorIn('b', 1), "a restart before the snapshot": recoveryCursorIn('b', 2)} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				r, firstIDs := newReceiver(t), map[string]string{}
 				r.respond = func(e *api.Event, _ http.ResponseWriter) {
 					if e.Type == api.EventReservation {

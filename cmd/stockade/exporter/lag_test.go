@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -63,7 +64,7 @@ func (x *scriptedExport) send(step string, line api.Event, wait, wantLag time.Du
 }
 
 func TestLagIsAgeOfOldestUndeliveredEvent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		ago := func(d time.Duration) api.Time { return api.TimeOf(time.Now().Add(-d)) }
 		event := func(age time.Duration) api.Event { return api.Event{Type: api.EventReserved, Timestamp: ago(age)} }
 		x := startScriptedExport(t)
@@ -92,7 +93,7 @@ func TestStuckExporterRaisesTheAlert(t *testing.T) {
 		},
 		"the client gives up": func(context.Context) error { return errors.New("unreadable event") },
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			last := api.Event{Cursor: "c", Type: api.EventReserved, Timestamp: api.TimeOf(time.Now())}
 			stream := func(ctx context.Context, _ string) iter.Seq2[api.Event, error] {
 				return func(yield func(api.Event, error) bool) {
@@ -126,7 +127,7 @@ func (s *lockedSink) Open(context.Context) (string, error) {
 }
 
 func TestStandbyReportsLagIfNobodyExports(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		w := &Exporter{Sink: &lockedSink{freezesAt: time.Now().Add(time.Minute)}, Log: slog.New(slog.DiscardHandler)}
 		go func() { _ = w.Run(t.Context()) }() // Run returns nil when the test ends.
 		time.Sleep(59 * time.Second)
@@ -155,7 +156,7 @@ func (s *contestedSink) Open(context.Context) (string, error) {
 }
 
 func TestFailingExportersKeepTheirLag(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		w := &Exporter{Sink: new(contestedSink), Log: slog.New(slog.DiscardHandler)}
 		go func() { _ = w.Run(t.Context()) }() // Run returns nil when the test ends.
 		time.Sleep(10 * time.Minute)

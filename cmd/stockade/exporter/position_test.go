@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -85,7 +85,7 @@ func TestPositionBelongsToOneCluster(t *testing.T) {
 	} {
 		for kind, newSink := range fileAndWebhook {
 			t.Run(kind+" and "+name, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				simtime.Test(t, func(t *testing.T) {
 					w := &Exporter{StreamEvents: streamOfReplacedCluster, Sink: newSink(t), InitialCursor: c.initial}
 					position, log := exportForOneMinute(t, w, c.stored)
 					waits := c.want == oldPosition
@@ -117,7 +117,7 @@ func TestNewDestinationSkipsNoOrder(t *testing.T) {
 	} {
 		for kind, newSink := range fileAndWebhook {
 			t.Run(kind+" and "+name, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				simtime.Test(t, func(t *testing.T) {
 					history := newFakeStream(3)
 					if c.hasOrder {
 						history.events[1].Data.Reservation.Status = api.StatusConfirmed
@@ -154,7 +154,7 @@ func TestSnapshotHidesNoLostPosition(t *testing.T) {
 	} {
 		for kind, newSink := range fileAndWebhook {
 			t.Run(kind+" and "+name, func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) {
+				simtime.Test(t, func(t *testing.T) {
 					var start string
 					stream := func(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 						if after != client.Oldest && after != "" {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/client"
 )
 
@@ -39,7 +39,7 @@ func TestFailedReconnectsAreLogged(t *testing.T) {
 		"no backend":        {status: http.StatusServiceUnavailable, body: "no backend"},
 		"unexpected line":   {status: http.StatusOK, body: "{}"},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			var log strings.Builder
 			c, err := client.New(client.Config{
 				Nodes: []string{"a:8400"}, FixedNodes: true, HTTP: &http.Client{Transport: node},

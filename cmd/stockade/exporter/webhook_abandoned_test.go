@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
@@ -30,7 +30,7 @@ func withOverdueEvent(t *testing.T) (*receiver, *fakeStream) {
 }
 
 func TestAbandonEraseAndResend(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r, s := withOverdueEvent(t)
 		if status := exportFor(t, time.Minute, s, r.newWebhook()).backgroundStatus(); status.abandoned != 1 || status.delivered != 1 {
 			t.Fatalf("the status is %+v, want one abandoned and one delivered event", status)
@@ -59,7 +59,7 @@ func TestAbandonEraseAndResend(t *testing.T) {
 }
 
 func TestEventStaysQueuedIfAbandoningFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r, s := withOverdueEvent(t)
 		h := r.newWebhook()
 		noError(t, os.Mkdir(abandonedFileOf(h.StateFile).path, 0o700))
@@ -84,7 +84,7 @@ func TestUnreadableAbandonedFileIsNotEmpty(t *testing.T) {
 
 // TestResendInPortions requests the resend while the exporter is stopped. The file also has a damaged line.
 func TestResendInPortions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const n, damaged = resendWeight + 10, "{damaged\n"
 		r := newReceiver(t)
 		h := r.newWebhook()
@@ -107,7 +107,7 @@ func TestResendInPortions(t *testing.T) {
 // TestResendOmitsLaterAndExcludedEvents returns a resent event to the file between two portions, as if the exporter had
 // abandoned it again.
 func TestResendOmitsLaterAndExcludedEvents(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const n = resendWeight + 10
 		r, events := newReceiver(t), streamWithDistinctReservations(n+1).events
 		events[0].Type = api.EventConfirmed
@@ -143,7 +143,7 @@ func TestResendOmitsLaterAndExcludedEvents(t *testing.T) {
 // TestTypesFreeFullQueue stops an exporter that is blocked in the middle of a batch, and restarts it with fewer types.
 func TestTypesFreeFullQueue(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const rejected = 30
 		r, s := newReceiver(t), streamWithDistinctReservations(rejected+1)
 		for i := range rejected { // Large events fill the queue with few requests.
@@ -172,7 +172,7 @@ func TestTypesFreeFullQueue(t *testing.T) {
 
 // TestTypesAbandonQueuedEventOnce uses a queue that has room, and a state file that is not writable at first.
 func TestTypesAbandonQueuedEventOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r, s := withOverdueEvent(t)
 		h := r.newWebhook()
 		h.Types = []api.EventType{api.EventConfirmed}

@@ -2,14 +2,14 @@ package exporter
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
 func TestWebhookAfterRestore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		stream := newFakeStream(6)
 		stream.events[0].Type = api.EventConfirmed
 		stream.events[1].Type = api.EventConfirmed
@@ -25,7 +25,7 @@ func TestWebhookAfterRestore(t *testing.T) {
 
 // TestStoredConfirmationKeepsItsID checks that an upgrade does not turn the retry of a delivery into a second order.
 func TestStoredConfirmationKeepsItsID(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		stream := newFakeStream(1)
 		stream.events[0].Type = api.EventConfirmed
 		r := newReceiver(t)

@@ -18,9 +18,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
@@ -119,7 +119,7 @@ func noError(t *testing.T, err error) {
 // TestWebhook checks that a receiver with occasional failures gets the events of each reservation in order. Each
 // request is signed with both secrets, and a retry has the same ID.
 func TestWebhook(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := newReceiver(t)
 		r.respond = func(_ *api.Event, w http.ResponseWriter) {
 			if r.requests%4 == 0 {
@@ -135,7 +135,7 @@ func TestWebhook(t *testing.T) {
 // TestRejectedEventIsRetried checks that a rejected event blocks only its own reservation, even across a restart. A
 // redirect counts as a rejection.
 func TestRejectedEventIsRetried(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := newReceiver(t)
 		r.respond = func(e *api.Event, w http.ResponseWriter) {
 			switch e.ID {
@@ -159,7 +159,7 @@ func TestRejectedEventIsRetried(t *testing.T) {
 // TestErasedBuyer checks that a queued event loses the ID of a buyer who is erased before its delivery. It also
 // checks that events without a reservation are delivered.
 func TestErasedBuyer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r, s := newReceiver(t), newFakeStream(3)
 		s.events[0].Data.Reservation.BuyerID = "ann"
 		s.events[1].Type, s.events[1].Data = api.EventShippedLate, api.EventData{Receipt: &api.Receipt{ID: "r1"}}
@@ -194,7 +194,7 @@ func streamWithDistinctReservations(n int) *fakeStream {
 
 // TestPartialOutageLosesNothing fails half of the requests for ten seconds, during a burst.
 func TestPartialOutageLosesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const n = 2500
 		r, began := newReceiver(t), time.Now()
 		r.respond = func(_ *api.Event, w http.ResponseWriter) {
@@ -211,7 +211,7 @@ func TestPartialOutageLosesNothing(t *testing.T) {
 
 // TestHungRequestDelaysOnlyItsReservation also checks that the saved state includes the event in flight.
 func TestHungRequestDelaysOnlyItsReservation(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r, s := newReceiver(t), newFakeStream(6)
 		r.hangsFor = "0-0-0"
 		h := r.newWebhook()
@@ -239,7 +239,7 @@ func TestHungRequestDelaysOnlyItsReservation(t *testing.T) {
 
 // TestRetryAfterIsRespected checks both forms of the Retry-After header: seconds and a date.
 func TestRetryAfterIsRespected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r, began := newReceiver(t), time.Now()
 		r.respond = func(_ *api.Event, w http.ResponseWriter) {
 			switch r.requests {
@@ -266,7 +266,7 @@ func TestRetryAfterIsRespected(t *testing.T) {
 // TestStatusGoneStopsExport checks that a 410 response ends the export. Only the requests in flight, one per
 // reservation, may still arrive.
 func TestStatusGoneStopsExport(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := newReceiver(t)
 		r.respond = func(_ *api.Event, w http.ResponseWriter) { w.WriteHeader(http.StatusGone) }
 		w := &Exporter{StreamEvents: newFakeStream(99).read, Sink: r.newWebhook(), Log: slog.New(slog.DiscardHandler)}
@@ -324,7 +324,7 @@ func TestStateNeedsAFile(t *testing.T) {
 // TestWebhookTypes checks that the wanted events keep their order, and that an erasure which is not delivered still
 // applies to the events that await a retry.
 func TestWebhookTypes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := newReceiver(t)
 		r.respond = func(e *api.Event, w http.ResponseWriter) {
 			if e.Data.Reservation.BuyerID != "" {
@@ -350,7 +350,7 @@ func TestWebhookTypes(t *testing.T) {
 }
 
 func TestUnwritableStateBacksOff(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := newReceiver(t)
 		h := r.newWebhook()
 		noError(t, os.Mkdir(h.StateFile+".tmp", 0o700))

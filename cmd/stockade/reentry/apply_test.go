@@ -9,11 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/reentry/missing"
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm"
 	"stockade/router"
@@ -232,7 +232,7 @@ func TestSecondRunCompletesFirst(t *testing.T) {
 }
 
 func TestLostResponsesAreRetried(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		s := soldOutDrop()
 		wasSent := make(map[string]bool)
 		s.intercept = func(r admin.Request, apply func() ([]byte, error)) ([]byte, error) {
@@ -324,7 +324,7 @@ func TestFailuresAreNotRejections(t *testing.T) {
 		{want: "older than the return window", problems: []api.Problem{unavailable}, timeLeft: time.Second},
 	} {
 		for _, isPerItem := range []bool{true, false} {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				s := newScenario(map[string]int64{"tee": 1})
 				s.order("a", "", one("tee"))
 				if c.timeLeft != 0 {

@@ -3,9 +3,9 @@ package reentry
 import (
 	"net/http"
 	"testing"
-	"testing/synctest"
 
 	"stockade/cmd/stockade/reentry/missing"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -59,7 +59,7 @@ func TestOlderTotalCannotRuleOutWriteOff(t *testing.T) {
 
 // TestPauseWaitsForAllShards has a shard that misses the first pause, and would sell the SKU when sales resume.
 func TestPauseWaitsForAllShards(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		s := newScenario(map[string]int64{"tee": 2})
 		s.total("tee", 1)
 		pending := &api.Problem{Status: http.StatusGatewayTimeout, Retryable: true, Kind: api.KindUnknown}

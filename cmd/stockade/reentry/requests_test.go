@@ -8,10 +8,10 @@ import (
 	"net/http"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/cmd/stockade/admin"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 )
@@ -95,7 +95,7 @@ func TestRequestsExtendTheirTimeout(t *testing.T) {
 }
 
 func TestIncompleteBatchResponseIsRetried(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		s := newScenario(map[string]int64{"tee": 1})
 		s.order("a", "", one("tee"))
 		s.respondFirst(reenterRoute.path, api.BatchAnswer{})
@@ -106,7 +106,7 @@ func TestIncompleteBatchResponseIsRetried(t *testing.T) {
 
 // TestSlowBatchOutlastsTheRetryLimit has a cluster that completes only one item in each request's time.
 func TestSlowBatchOutlastsTheRetryLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		s := newScenario(nil)
 		s.intercept = func(r admin.Request, _ func() ([]byte, error)) ([]byte, error) {
 			time.Sleep(maxOutage / 2)

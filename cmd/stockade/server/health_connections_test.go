@@ -3,9 +3,9 @@ package server
 import (
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -22,7 +22,7 @@ func (n dialedNode) HasResponded() bool         { return !n.isSilent }
 // TestReadyWithFaultyConnections probes node a or a router. Only shard 0 is active. The process has been ready before,
 // unless it is starting.
 func TestReadyWithFaultyConnections(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		ledBy := func(leader shardrpc.NodeID) shardrpc.ShardStatus {
 			return shardrpc.ShardStatus{Leader: leader, IsReadyLeader: leader == "a", LeaderSince: time.Now(), CommitIndex: 1, AppliedIndex: 1}
 		}

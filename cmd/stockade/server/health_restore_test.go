@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
 
@@ -22,7 +22,7 @@ func (n *closableLeader) Status(context.Context) (shardrpc.Status, error) {
 }
 
 func TestIdleRouterIsNotReadyDuringRestore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 		defer directory.Close()
 		leader := new(closableLeader)

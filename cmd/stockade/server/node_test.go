@@ -3,7 +3,6 @@ package server
 import (
 	"log/slog"
 	"testing"
-	"testing/synctest"
 
 	"stockade/internal/testutil/memnet"
 	"stockade/internal/testutil/simtime"
@@ -21,7 +20,7 @@ func TestOmittedZoneKeepsStoredZone(t *testing.T) {
 		return cfg
 	}
 	first := configWith("--id", "a", "--initial-cluster", "a=a:8402", "--shards", "1", "--zone", "z1")
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		first.Listen = "a:8402"
 		first.Network = memnet.New().Host(first.Listen)
 		first.Clock = simtime.Clock{}

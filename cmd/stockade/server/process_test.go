@@ -11,12 +11,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/settings"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
@@ -95,7 +95,7 @@ func TestServiceFailureStopsProcess(t *testing.T) {
 // that it cannot keep the process from exiting.
 func TestStopDoesNotWaitForStuckService(t *testing.T) {
 	for abortTime, want := range map[time.Duration]error{abortTimeout / 2: context.DeadlineExceeded, time.Hour: errShutdownStuck} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			p := &Process{services: []*Service{{}}}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()

@@ -2,8 +2,9 @@ package rounds
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // recordingTest records a failure, instead of failing the real test.
@@ -44,7 +45,7 @@ func TestRun(t *testing.T) {
 		"a missing setup":                {[]step{missSetup}, 2, 3, false},
 		"a setup that never arises":      {[]step{missSetup}, maxRounds, maxRounds, true},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			test := &recordingTest{TB: t}
 			played := 0
 			Run(test, minStall, func(r *Round) {
@@ -64,7 +65,7 @@ func TestRun(t *testing.T) {
 }
 
 func TestPauseMeter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var meter PauseMeter
 		for _, pause := range []time.Duration{time.Hour, 2 * time.Second, time.Second} {
 			time.Sleep(pause)

@@ -3,12 +3,13 @@ package clusterconfig
 import (
 	"context"
 	"testing"
-	"testing/synctest"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestJoinFindsMovedLeader joins through a follower, after the leader of shard 0 has left its stored address.
 func TestJoinFindsMovedLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1", "n2")
 		nodes, errs := h.startAll(h.config("n1"), h.config("n2"))
 		check(t, errs[0])

@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 )
 
@@ -88,7 +88,7 @@ func (c *oldCluster) startOld(name string) *runningNode {
 }
 
 func TestOldFormatIsRaisedAfterFullStop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newOldCluster(t)
 		for _, name := range []string{"n1", "n2"} { // The first finds no member, and the second a raised one.
 			node := c.startNew(name)
@@ -109,7 +109,7 @@ func TestOldFormatIsRaisedAfterFullStop(t *testing.T) {
 }
 
 func TestStartBesideOldFormatIsRejected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newOldCluster(t)
 		c.startOld("n3")
 		before := c.filesOf("n1")
@@ -132,7 +132,7 @@ func TestStartBesideOldFormatIsRejected(t *testing.T) {
 
 // TestUnfinalizedUpgradeNeedsNoFullStop starts a node beside one that supports a served format, but does not use it yet.
 func TestUnfinalizedUpgradeNeedsNoFullStop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newOldCluster(t)
 		c.startOld("n3").formation.cfg.NewestFormat = format.OldestServed
 		assertErrorContains(t, c.mustFailToStart(c.config("n1"))[0], "previous version", "stockade cluster upgrade")
@@ -140,7 +140,7 @@ func TestUnfinalizedUpgradeNeedsNoFullStop(t *testing.T) {
 }
 
 func TestOtherClusterDoesNotPreventRaising(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c, other := newOldCluster(t), newOldCluster(t)
 		other.net = c.net
 		other.startOld("n3")
@@ -150,7 +150,7 @@ func TestOtherClusterDoesNotPreventRaising(t *testing.T) {
 
 // TestInterruptedStartRaisesNothing checks that a canceled request does not count as a stopped member.
 func TestInterruptedStartRaisesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newOldCluster(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -165,7 +165,7 @@ func TestInterruptedStartRaisesNothing(t *testing.T) {
 
 // TestMinorityOfFormatsIsRejected lets old nodes return after others were raised.
 func TestMinorityOfFormatsIsRejected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newOldCluster(t)
 		raised := c.startNew("n1")
 		c.startNew("n2")
@@ -173,7 +173,7 @@ func TestMinorityOfFormatsIsRejected(t *testing.T) {
 		assertErrorContains(t, old.ConfirmMembership(t.Context()), "does not support format", "the same version as the other nodes")
 		check(t, raised.ConfirmMembership(t.Context()))
 	})
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		c := newOldCluster(t)
 		raised := c.startNew("n1")
 		c.startOld("n2")

@@ -2,11 +2,12 @@ package clusterconfig
 
 import (
 	"testing"
-	"testing/synctest"
+
+	"stockade/internal/testutil/simtime"
 )
 
 func TestFiveReplicasNeedFiveInitialNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1", "n2", "n3", "n4")
 		h.base.Replicas = 5
 		assertErrorContains(t, h.mustFailToStart(h.config("n1"))[0], "lists only n1, n2, n3, n4", "at least 5 nodes")
@@ -14,7 +15,7 @@ func TestFiveReplicasNeedFiveInitialNodes(t *testing.T) {
 }
 
 func TestInitialNodesMustAgreeOnReplicas(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		h := newTestNetwork(t, "n1", "n2", "n3", "n4", "n5")
 		other := h.config("n2")
 		other.Replicas = 5
@@ -26,7 +27,7 @@ func TestInitialNodesMustAgreeOnReplicas(t *testing.T) {
 
 // TestFiveReplicasArePermanent checks that no removal, join or restart changes the number of replicas.
 func TestFiveReplicasArePermanent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		names := []string{"n1", "n2", "n3", "n4", "n5"}
 		h := newTestNetwork(t, names...)
 		h.base.Replicas = 5

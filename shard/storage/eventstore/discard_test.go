@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/shard/storage/wal"
 )
@@ -28,7 +28,7 @@ func (f *removalTracker) SyncDir(dir string) error {
 
 // TestDiscardIsDurable checks that discarded events stay deleted, because they may contain erased buyer IDs.
 func TestDiscardIsDurable(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		files := &removalTracker{Files: newDisk(1)}
 		r := startNode(t, files, testLimits).open(filepath.Join(t.TempDir(), "events"), 1, 0)
 		must(t, r.DiscardThrough(t.Context(), 20)) // The directory does not exist yet.

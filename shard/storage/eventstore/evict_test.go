@@ -3,11 +3,11 @@ package eventstore
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 )
 
@@ -32,7 +32,7 @@ func (r *testReplica) expectShortened(want bool) {
 }
 
 func TestEvictedEventsWaitForSpareRoom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, r, disk := openOnSmallDisk(t, 300<<10)
 		r.apply(801)
 		disk.room.Store(spareRoomBytes / 2)
@@ -59,7 +59,7 @@ func TestEvictedEventsWaitForSpareRoom(t *testing.T) {
 // TestEvictedEventsInBuffer checks that events which are still in the buffer are not written and evicted in a loop, and
 // that they expire although no segment is left.
 func TestEvictedEventsInBuffer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, r, _ := openOnSmallDisk(t, 1)
 		r.apply(10)
 		time.Sleep(3 * retentionInterval) // The events can take two writes, with an eviction after each.
@@ -78,7 +78,7 @@ func TestEvictedEventsInBuffer(t *testing.T) {
 // TestReaderOfExpiredEventsContinuesAtHole checks that a reader who skips expired events does not also skip the evicted
 // events after them, which another replica may have.
 func TestReaderOfExpiredEventsContinuesAtHole(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		_, r, _ := openOnSmallDisk(t, -1)
 		r.apply(401)
 		must(t, r.ExpireBefore(t.Context(), 50))
@@ -88,7 +88,7 @@ func TestReaderOfExpiredEventsContinuesAtHole(t *testing.T) {
 }
 
 func TestReserveFitsNextSnapshots(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const room = 2 * maxReserveBytes
 		n, r, _ := openOnSmallDisk(t, room)
 		r.apply(401)

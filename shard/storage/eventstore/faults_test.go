@@ -5,11 +5,11 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/shard/storage/simdisk"
@@ -51,7 +51,7 @@ func TestPowerFailureAtEveryWrite(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	modes := []simdisk.CrashMode{simdisk.KeepNothing, simdisk.KeepEverything, simdisk.KeepRandomSectors}
 	for failAt, finished := int64(1), false; !finished && !t.Failed(); failAt++ {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			defer func() {
 				if t.Failed() {
 					t.Logf("the power failed before change %d", failAt)
@@ -132,7 +132,7 @@ func TestDiskFaults(t *testing.T) {
 		"stalled": (*simdisk.Disk).StallSyncs,
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				disk, dir := newDisk(1), t.TempDir()
 				n := startNode(t, disk, testLimits)
 				r := n.open(dir, 1, 0)
@@ -172,7 +172,7 @@ func TestDiskFaults(t *testing.T) {
 }
 
 func TestReplayStopsWaitingForStalledDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		disk := newDisk(1)
 		r := startNode(t, disk, testLimits).open(t.TempDir(), 1, 999)
 		disk.StallSyncs(true)

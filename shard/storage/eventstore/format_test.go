@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/klauspost/compress/s2"
@@ -16,6 +15,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/fuzzing"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
@@ -48,7 +48,7 @@ func TestSegmentFixtures(t *testing.T) {
 	write := func() []byte { return sampleSegment(t) }
 	formattest.ForEachVersionFixture(t, "segment", write, func(t *testing.T, _ format.Version, data []byte) {
 		for _, name := range []string{"1.open", "1_3-10_946684800000-946684801000.seg"} {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				dir := t.TempDir()
 				must(t, os.WriteFile(filepath.Join(dir, name), data, 0o600))
 				must(t, os.WriteFile(filepath.Join(dir, "3.expired"), nil, 0o600))

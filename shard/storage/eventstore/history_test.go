@@ -7,15 +7,15 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/shard/storage/simdisk"
 )
 
 func TestReadFromEveryPosition(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, newDisk(1), DefaultLimits()), t.TempDir()
 		r := n.open(dir, 1, 0)
 		r.apply(301)
@@ -31,7 +31,7 @@ func TestReadFromEveryPosition(t *testing.T) {
 
 // TestReplay checks that a replay stores each entry once, although it is faster than the disk.
 func TestReplay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, simdisk.New(1, func() time.Duration { return time.Second / 2 }), testLimits), t.TempDir()
 		r := n.open(dir, 1, 0)
 		r.apply(300)
@@ -47,7 +47,7 @@ func TestReplay(t *testing.T) {
 }
 
 func TestStartupDoesNotReadSealedSegments(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		disk := &watchedDisk{Disk: newDisk(1), beforeChange: func() {}}
 		n, dir := startNode(t, disk, testLimits), t.TempDir()
 		r := n.open(dir, 1, 0)
@@ -63,7 +63,7 @@ func TestStartupDoesNotReadSealedSegments(t *testing.T) {
 // TestConcurrentReadersShareVerification checks that consumers who reconnect after a restart do not each load a whole
 // segment into memory.
 func TestConcurrentReadersShareVerification(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		disk := &watchedDisk{Disk: newDisk(1), beforeChange: func() {}, readTime: time.Millisecond}
 		n, dir := startNode(t, disk, DefaultLimits()), t.TempDir()
 		r := n.open(dir, 2001, 0)
@@ -89,7 +89,7 @@ func TestConcurrentReadersShareVerification(t *testing.T) {
 // history. The lost indexes are then used for other entries.
 func TestEntriesAfterEndOfLogAreDiscarded(t *testing.T) {
 	for _, sealed := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		simtime.Test(t, func(t *testing.T) {
 			n, dir := startNode(t, newDisk(1), testLimits), t.TempDir()
 			r := n.open(dir, 1, 0)
 			r.apply(71)
@@ -113,7 +113,7 @@ func TestEntriesAfterEndOfLogAreDiscarded(t *testing.T) {
 }
 
 func TestNothingIsWrittenUnderOldRules(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, newDisk(1), testLimits), filepath.Join(t.TempDir(), "events")
 		n.hasOldRules.Store(true)
 		r := n.open(dir, 1, 0)
@@ -133,7 +133,7 @@ func TestNothingIsWrittenUnderOldRules(t *testing.T) {
 }
 
 func TestCatchUpBySnapshotLeavesHole(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, newDisk(1), testLimits), t.TempDir()
 		r := n.open(dir, 50, 0)
 		r.apply(100)
@@ -158,7 +158,7 @@ func TestCatchUpBySnapshotLeavesHole(t *testing.T) {
 }
 
 func TestBackfillRejectsExpiredAndMalformedEvents(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		r := startNode(t, newDisk(1), testLimits).open(dir, 100, 0)
 		page := events.Range{First: 1, Next: 10}
@@ -180,7 +180,7 @@ func TestBackfillRejectsExpiredAndMalformedEvents(t *testing.T) {
 func TestCorruptBlockIsHole(t *testing.T) {
 	for _, verified := range []bool{false, true} {
 		for _, offsetInBlock := range []int{0, 5, 9, blockHeaderLen + 100} {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				n, dir := startNode(t, newDisk(1), DefaultLimits()), t.TempDir()
 				r := n.open(dir, 51, 0)
 				for first := uint64(1); first < 51; first += 10 {
@@ -209,7 +209,7 @@ func TestCorruptBlockIsHole(t *testing.T) {
 }
 
 func TestDeletedFileIsHole(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, newDisk(1), testLimits), t.TempDir()
 		r := n.open(dir, 1, 0)
 		r.apply(51)
@@ -225,7 +225,7 @@ func TestDeletedFileIsHole(t *testing.T) {
 }
 
 func TestRestoreDiscardsEarlierEvents(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, newDisk(1), testLimits), t.TempDir()
 		r := n.open(dir, 1, 0)
 		r.apply(100)
@@ -242,7 +242,7 @@ func TestRestoreDiscardsEarlierEvents(t *testing.T) {
 
 // TestRewrite rewrites the buffer, sealed segments and the open segment, while a reader and the writer are running.
 func TestRewrite(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, simdisk.New(1, func() time.Duration { return time.Second / 4 }), testLimits), t.TempDir()
 		r := n.open(dir, 1, 0)
 		r.apply(400)

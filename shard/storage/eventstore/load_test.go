@@ -5,12 +5,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestStartWithEmptyOpenSegments starts after a power failure that has left nothing of the open segments.
 func TestStartWithEmptyOpenSegments(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		for number := 1; number <= 2; number++ {
 			must(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf(openNameFormat, number)), nil, 0o600))

@@ -3,10 +3,10 @@ package eventstore
 import (
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/platform"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/shard/storage/simdisk"
 	"stockade/shard/storage/wal"
@@ -48,7 +48,7 @@ func (f *meteredFile) Sync() error {
 
 func TestEventsReachTheDiskInPieces(t *testing.T) {
 	const first, next = 1200, 2400 // The entries before and after first have about 1 MB of events each.
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		disk := &meteredFiles{Files: newDisk(1)}
 		r := startNode(t, disk, largeLimits).open(t.TempDir(), first, 0)
 		expectPieces := func(writer string) {
@@ -71,7 +71,7 @@ func TestEventsReachTheDiskInPieces(t *testing.T) {
 // TestSlowDiskDoesNotLimitEvents writes more than a piece per fsync. Events that the buffer drops before they are written
 // would be lost on every replica.
 func TestSlowDiskDoesNotLimitEvents(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := startNode(t, simdisk.New(1, func() time.Duration { return 500 * time.Millisecond }), largeLimits)
 		r := n.openWithBuffer(t.TempDir(), 1, 0, events.NewLog(8*platform.PieceBytes))
 		const entriesPerStep, steps = 150, 60 // 1.2 MB per second

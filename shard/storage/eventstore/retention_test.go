@@ -5,18 +5,18 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/shard/storage/simdisk"
 )
 
 func TestAgeLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, newDisk(1), DefaultLimits()), t.TempDir()
 		r := n.open(dir, 1, 0)
 		skipDays := func(days int64) {
@@ -47,7 +47,7 @@ func TestAgeLimit(t *testing.T) {
 // TestExpiredEventsAreNotOfferedForBackfill checks that a new replica cannot keep an idle replica's buffered events
 // for another retention period.
 func TestExpiredEventsAreNotOfferedForBackfill(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := startNode(t, newDisk(1), testLimits)
 		r := n.open(t.TempDir(), 1, 0)
 		r.apply(12)
@@ -64,7 +64,7 @@ func TestExpiredEventsAreNotOfferedForBackfill(t *testing.T) {
 
 // TestSizeLimitCoversAllReplicas checks that the oldest segments of the node are deleted, whichever replica has them.
 func TestSizeLimitCoversAllReplicas(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		const limit = 600 << 10
 		n := startNode(t, newDisk(1), Limits{MaxAge: time.Hour, MaxBytes: limit})
 		dirs := []string{t.TempDir(), t.TempDir()}
@@ -87,7 +87,7 @@ func TestSizeLimitCoversAllReplicas(t *testing.T) {
 }
 
 func TestTurningOffDeletesHistory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		r := startNode(t, newDisk(1), testLimits).open(dir, 1, 0)
 		r.apply(101)
@@ -114,7 +114,7 @@ func (d *smallDisk) Space(string) (free, total uint64, err error) {
 }
 
 func TestReserve(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, r, disk := openOnSmallDisk(t, 300<<10)
 		dir := r.cfg.Dir
 		r.apply(801)
@@ -141,7 +141,7 @@ func TestReserve(t *testing.T) {
 
 // TestMostlyFullDiskKeepsHistory checks that other programs' files on a large disk do not displace a small history.
 func TestMostlyFullDiskKeepsHistory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		disk := &smallDisk{Disk: newDisk(1), used: func() int64 { return 0 }}
 		disk.room.Store(2 << 30)
 		r := startNode(t, disk, testLimits).open(t.TempDir(), 1, 0)
@@ -159,7 +159,7 @@ func TestReserveGrowsWithHistory(t *testing.T) {
 }
 
 func TestLargeHistoryOutlastsBriefShortage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		disk := &smallDisk{Disk: newDisk(1), used: func() int64 { return 0 }}
 		disk.room.Store(10 << 30)
 		n := startNode(t, disk, DefaultLimits())
@@ -185,7 +185,7 @@ func TestLargeHistoryOutlastsBriefShortage(t *testing.T) {
 }
 
 func TestFreeReserveAtStartup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		r := startNode(t, newDisk(1), testLimits).open(dir, 1, 0)
 		r.apply(501)
@@ -204,7 +204,7 @@ func TestFreeReserveAtStartup(t *testing.T) {
 }
 
 func TestGauges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, dir := startNode(t, newDisk(1), testLimits), t.TempDir()
 		r := n.open(dir, 50, 0)
 		r.apply(100)

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/storage/wal"
 )
 
@@ -152,7 +153,7 @@ func TestFullDiskWritesPartially(t *testing.T) {
 }
 
 func TestStalledSync(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		r := newTestDisk(t, 1)
 		r.disk.StallSyncs(true)
 		synced := make(chan error, 1)

@@ -3,10 +3,11 @@ package snapshots
 import (
 	"bytes"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // Open empties a log that conflicts with the newest snapshot or ends before it, and keeps a consistent log.
@@ -59,7 +60,7 @@ func TestLogIsReconciledWithSnapshot(t *testing.T) {
 func TestRaftKeepsConflictingEntries(t *testing.T) {
 	for name, conflict := range map[string]bool{"another entry": true, "no entry": false} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { installSnapshotAndAppend(t, conflict) })
+			simtime.Test(t, func(t *testing.T) { installSnapshotAndAppend(t, conflict) })
 		})
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/atomicfile"
 	"stockade/internal/platform"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/storage/filewatch"
 	"stockade/shard/storage/wal"
 )
@@ -77,7 +77,7 @@ func TestNewestSnapshotIsFound(t *testing.T) {
 
 // A leader may send a snapshot of the same entry that the replica has just snapshotted, or send one snapshot twice.
 func TestSameSnapshotTwiceInAMillisecond(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		s := openStore(t, t.TempDir())
 		if first, second := writeSnapshot(t, s, LastEntry{5, 1}), writeSnapshot(t, s, LastEntry{5, 1}); first == second {
 			t.Errorf("both snapshots are named %s, want different names", first)

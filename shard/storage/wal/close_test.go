@@ -4,12 +4,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // TestSecondCloseDuringFsync closes a WAL again while the first Close waits for the disk, as a simulation does when it
 // kills a node that did not stop in time. Waiting for a mutex there would stop virtual time, and the test would hang.
 func TestSecondCloseDuringFsync(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		j, disk := openSlowWAL(t, t.TempDir())
 		<-time.After(time.Minute)
 		disk.StallSyncs(true)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/storage/wal"
 )
 
@@ -107,7 +108,7 @@ func appendData(t *testing.T, log *wal.Log, size int) (ok bool) {
 // of a new segment would take longer.
 func TestAppendsDoNotWaitForNewSegments(t *testing.T) {
 	const diskDelay, appendsPerSegment = 50 * time.Millisecond, 40
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var created, pieces atomic.Int32
 		w, err := wal.Open(testConfig(t.TempDir(), &hookedFiles{beforeCreate: func(hasTime func() bool) error {
 			for i := 0; i < 64 && hasTime != nil && hasTime(); i++ {
@@ -134,7 +135,7 @@ func TestAppendsDoNotWaitForNewSegments(t *testing.T) {
 }
 
 func TestCloseHurriesNewSegment(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		pieces := 0
 		w, err := wal.Open(testConfig(t.TempDir(), &hookedFiles{beforeCreate: func(hasTime func() bool) error {
 			for ; pieces < 64 && hasTime != nil && hasTime(); pieces++ {
@@ -188,7 +189,7 @@ func TestInheritedSegmentGetsDurableName(t *testing.T) {
 func TestFullDiskStopsTheLogOnlyWhenItNeedsASegment(t *testing.T) {
 	for name, staysFull := range map[string]bool{"stays full": true, "gets room": false} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				var full atomic.Bool
 				var failures atomic.Int32
 				cfg := testConfig(t.TempDir(), &hookedFiles{beforeCreate: func(func() bool) error {
@@ -288,7 +289,7 @@ func TestSparseSegmentIsCopiedInPieces(t *testing.T) {
 }
 
 func TestCloseDoesNotFinishCompaction(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		var pieces atomic.Int32
 		w, cfg, churn := openWithIdleLog(t, func(size int) {
 			if size >= compactedPiece {

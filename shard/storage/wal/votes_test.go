@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/storage/simdisk"
 	"stockade/shard/storage/wal"
 )
@@ -32,7 +32,7 @@ func countFsyncs(f func()) int {
 }
 
 func TestVotesShareFsyncs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		j, _ := openSlowWAL(t, dir)
 		// The previous process may have been killed before its fsync, so even an unchanged vote is written once.
@@ -69,7 +69,7 @@ func TestVotesShareFsyncs(t *testing.T) {
 }
 
 func TestFsyncLatency(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		j, disk := openSlowWAL(t, dir)
 		expect := func(what string, want time.Duration) {

@@ -12,10 +12,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 )
 
 // magicStrippingListener removes Magic from each connection, as the peer port does.
@@ -56,7 +56,7 @@ func TestFirstRequestTimeouts(t *testing.T) {
 		{"late body", 0, readTimeout + time.Second, http.StatusBadRequest},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
 				mux := http.NewServeMux()
 				Handle(mux, "/echo", func(_ context.Context, s string) (string, error) { return s, nil })
 				conn, err := dialWithMagic(t.Context(), startServer(t, mux))
@@ -87,7 +87,7 @@ func TestFirstRequestTimeouts(t *testing.T) {
 }
 
 func TestServerClosesASilentConnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		conn, err := dialWithMagic(t.Context(), startServer(t, http.NewServeMux()))
 		if err != nil {
 			t.Fatal(err)
@@ -103,7 +103,7 @@ func TestServerClosesASilentConnection(t *testing.T) {
 // TestRequestCancellationAndLimits checks the server when a client disconnects, its deadline passes, or its request
 // is too large.
 func TestRequestCancellationAndLimits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		ended := make(chan error)
 		mux := http.NewServeMux()
 		Handle(mux, "/wait", func(ctx context.Context, _ string) (string, error) {

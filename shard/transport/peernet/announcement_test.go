@@ -3,17 +3,17 @@ package peernet
 import (
 	"bytes"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 )
 
 // TestShortReadsAreAnnounced connects as a router of the previous release, which expects exactly this first frame.
 // It also pins the number of the kind, which depends on a reserved one.
 func TestShortReadsAreAnnounced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		b := openNode(t, n, "b")
 		defer b.shutdown()
@@ -30,7 +30,7 @@ func TestShortReadsAreAnnounced(t *testing.T) {
 }
 
 func TestAnnouncementIsIgnored(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
 			b.Handle(KindShortRead, func(Request) error { return nil })
 			a.send("b", kindEcho, "x", time.Minute, 0).expect(t, "x")

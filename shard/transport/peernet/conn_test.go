@@ -12,12 +12,13 @@ import (
 	"time"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 )
 
 // A broken connection fails its calls immediately, and is soon replaced.
 func TestBrokenConnectionEndsItsCalls(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		withTwoNodes(t, n, func(a, b *testNode) {
 			sent := a.send("b", kindIgnored, "x", time.Minute, 0)
@@ -43,7 +44,7 @@ func TestBrokenConnectionEndsItsCalls(t *testing.T) {
 
 // The connection to a node that stops responding without closing it is closed after idleTimeout.
 func TestUnresponsiveNodeIsDisconnected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		w := memnet.NewLinks(func() time.Duration { return time.Millisecond }, nil)
 		defer w.WaitConnsClosed()
 		withTwoNodes(t, memnet.NewWithLinks(w), func(a, b *testNode) {
@@ -65,7 +66,7 @@ func TestUnresponsiveNodeIsDisconnected(t *testing.T) {
 // Each call completes exactly once, with its response or with a timeout. A late response must not be matched to
 // another call.
 func TestLateResponses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		a, b := openNode(t, n, "a"), openNode(t, n, "b")
 		defer a.shutdown()
@@ -92,7 +93,7 @@ func TestLateResponses(t *testing.T) {
 
 // Long messages are sent in fragments, and arrive complete.
 func TestLargeMessages(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
 			large := strings.Repeat("0123456789", 300_000)
 			first, second := a.send("b", kindEcho, large, time.Minute, 0), a.send("b", kindEcho, large[5:], time.Minute, 0)
@@ -105,7 +106,7 @@ func TestLargeMessages(t *testing.T) {
 
 // Short messages overtake the remaining fragments of long ones.
 func TestLargeMessagesDoNotDelayShortOnes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		c := newConn(near, "b", true, nil)
 		var done sync.WaitGroup
@@ -126,7 +127,7 @@ func TestLargeMessagesDoNotDelayShortOnes(t *testing.T) {
 
 // The data queued for a peer that does not read must be bounded.
 func TestUnreadConnectionIsClosed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		near, far := net.Pipe()
 		defer far.Close()
 		c := newConn(near, "b", true, nil)
@@ -145,7 +146,7 @@ func TestUnreadConnectionIsClosed(t *testing.T) {
 
 // Both nodes use the same connection, whichever dialed.
 func TestBothChooseTheSameConnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		withTwoNodes(t, n, func(a, b *testNode) {
 			for range 20 {
@@ -165,7 +166,7 @@ func TestBothChooseTheSameConnection(t *testing.T) {
 
 // Delayed requests are sent together, or earlier along with a request that has no delay.
 func TestDelayedRequestsShareAWrite(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
 			a.send("b", kindEcho, "x", time.Minute, 0).expect(t, "x")
 			const delay = 50 * time.Millisecond
@@ -195,7 +196,7 @@ func TestDelayedRequestsShareAWrite(t *testing.T) {
 
 // Invalid data is logged as a warning, but the normal end of a connection is not.
 func TestInvalidDataIsLogged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		b := openNode(t, n, "b")
 		var log bytes.Buffer
@@ -221,7 +222,7 @@ func TestInvalidDataIsLogged(t *testing.T) {
 
 // A peer that RetainPeers has removed is not redialed until Peer is called for it again.
 func TestRetainPeers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, _ *testNode) {
 			before := a.Peer("b")
 			conn, err := before.Conn(t.Context())
@@ -245,7 +246,7 @@ func (h blockingHandler) HandleResponse([]byte, error) { <-h }
 
 // Raft's requests and responses overtake other messages whose handlers are waiting, for example for a lock.
 func TestRaftMessagesOvertakeWaitingHandlers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
 			lock := make(blockingHandler)
 			unlock := sync.OnceFunc(func() { close(lock) })
@@ -270,7 +271,7 @@ func TestRaftMessagesOvertakeWaitingHandlers(t *testing.T) {
 
 // A waiting handler stops the read loop once the inbox is full. No message is lost or changed.
 func TestFullInboxStopsReading(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
 			lock := make(chan struct{})
 			b.Handle(KindPropose, func(r Request) error {
@@ -298,7 +299,7 @@ func TestFullInboxStopsReading(t *testing.T) {
 // A broken connection is closed without waiting for its handlers. Its waiting requests are dropped, because the peer
 // may already have retried them. The responses that it has received are still delivered.
 func TestBrokenConnectionDoesNotWaitForHandlers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		withTwoNodes(t, n, func(a, b *testNode) {
 			lock := make(chan struct{})

@@ -8,17 +8,17 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 )
 
 // TestDuplicateNode runs a copy of node c next to the original. The copy must not take over the connections, must
 // be logged with both addresses, and must be stopped. If the original disappears without closing its connections,
 // as after a power failure, another process is accepted within seconds.
 func TestDuplicateNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		w := memnet.NewLinks(func() time.Duration { return time.Millisecond }, nil)
 		defer w.WaitConnsClosed()
 		n := memnet.NewWithLinks(w)
@@ -62,7 +62,7 @@ func TestDuplicateNode(t *testing.T) {
 // nodes are still connected to its predecessor. One of them then connects to it. If the process is isolated much
 // later, the old rejection must not make it exit.
 func TestConnectionClearsDuplicateRejection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		w := memnet.NewLinks(func() time.Duration { return time.Microsecond }, nil)
 		defer w.WaitConnsClosed()
 		n := memnet.NewWithLinks(w)

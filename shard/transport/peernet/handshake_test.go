@@ -6,17 +6,17 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/internal/testutil/fuzzing"
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
 )
 
 func TestHandshakeValidation(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		b := openNode(t, n, "b")
 		defer b.shutdown()

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/shard/transport/peerhttp"
 	"stockade/shard/transport/peernet"
@@ -83,7 +84,7 @@ func waitClosed(t *testing.T, c net.Conn) {
 
 // A node rejects peernet connections until its cluster has formed.
 func TestPeernetIsRejectedBeforeClusterHasFormed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		p, err := Open(Config{Network: n.Host("b"), ListenAddress: "b", Log: discardLog})
 		check(t, err)
@@ -97,7 +98,7 @@ func TestPeernetIsRejectedBeforeClusterHasFormed(t *testing.T) {
 
 // Connections with an unknown protocol, no data or an incomplete handshake are closed and counted.
 func TestInvalidConnectionsAreClosed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		p := openTestPort(t, n, "b")
 		defer p.Close()
@@ -120,7 +121,7 @@ func TestInvalidConnectionsAreClosed(t *testing.T) {
 
 // The number of idle connections that wait in the handshake is limited.
 func TestHandshakesAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		p := openTestPort(t, n, "b")
 		defer p.Close()
@@ -141,7 +142,7 @@ func TestHandshakesAreBounded(t *testing.T) {
 // A client that opens thousands of HTTP connections does not lock others out, because the newest connection is
 // always served.
 func TestHTTPConnectionsAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		p := openTestPort(t, n, "b")
 		defer p.Close()
@@ -162,7 +163,7 @@ func TestHTTPConnectionsAreBounded(t *testing.T) {
 
 // Invalid HTTP requests after the magic are counted as rejections.
 func TestInvalidHTTPRequestsAreCounted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		p := openTestPort(t, n, "b")
 		defer p.Close()
@@ -185,7 +186,7 @@ func TestInvalidHTTPRequestsAreCounted(t *testing.T) {
 
 // The HTTP server gets its connection without the magic.
 func TestRequestsAreRouted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		p := openTestPort(t, n, "b")
 		defer p.Close()
@@ -206,7 +207,7 @@ func TestRequestsAreRouted(t *testing.T) {
 // TestConcurrentCloseWaitsForEndpoint closes the port from two goroutines, as a node does after a fatal error. If one
 // waited for a mutex, virtual time would stop, and the test would hang.
 func TestConcurrentCloseWaitsForEndpoint(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		p := openTestPort(t, memnet.New(), "a")
 		hasEnded := false
 		check(t, p.membership.Load().endpoint.Go(func(context.Context) {

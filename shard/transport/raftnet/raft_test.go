@@ -5,18 +5,18 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 )
 
 // Groups of three replicas share their nodes' connections while nodes are partitioned. In the end
 // every replica must have all committed entries.
 func TestGroupsSurvivePartitions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		ids := []raft.ServerID{"a", "b", "c"}
 		groups := make([][]*replica, 4)
@@ -57,7 +57,7 @@ func slowNetwork(t *testing.T, delay time.Duration) *memnet.Network {
 
 // While a replica receives a snapshot that takes seconds, no other shard may lose its leader.
 func TestSnapshotDoesNotDelayOtherShards(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n, ids := slowNetwork(t, 5*time.Millisecond), []raft.ServerID{"a", "b", "c"}
 		var large, other []*replica
 		for _, id := range ids {

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 )
 
 // snapshotTransfer is a snapshot on its way from node a to node b. The test supplies the data, and plays b's Raft.
@@ -25,7 +25,7 @@ const testSnapshotParts = 64
 
 // withSnapshotTransfer runs f with a transfer whose first part has arrived.
 func withSnapshotTransfer(t *testing.T, f func(*testing.T, *snapshotTransfer)) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := slowNetwork(t, time.Millisecond)
 		withTwoNodes(t, n, func(a, b *testNode) {
 			defer n.Links().UnblockAll()

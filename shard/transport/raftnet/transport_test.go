@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/transport/peernet"
 )
 
@@ -54,7 +55,7 @@ func withTwoNodes(t *testing.T, n *memnet.Network, f func(a, b *testNode)) {
 // A shard that does not respond must not delay other shards. Its queue and the wait for it are bounded, and a late
 // response must not be matched to another request.
 func TestSlowShardDoesNotDelayOthers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
 			slow, other := a.startTransport(1), a.startTransport(2)
 			stuck := b.startTransport(1)
@@ -92,7 +93,7 @@ func TestSlowShardDoesNotDelayOthers(t *testing.T) {
 // While a server is unreachable, an append must wait and fail once. If it failed as fast as Raft retries, Raft
 // would back off for ten seconds, even after the server has returned.
 func TestAppendWaitsForReconnect(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		withTwoNodes(t, n, func(a, b *testNode) {
 			tr := a.startTransport(1)
@@ -116,7 +117,7 @@ func TestAppendWaitsForReconnect(t *testing.T) {
 
 // A node that starts is connected while it still loads its replicas. An append must wait for the replica too.
 func TestAppendWaitsForLoadingReplica(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
 			tr := a.startTransport(1)
 			heartbeat := func() {
@@ -157,7 +158,7 @@ func (c slowConn) Write(b []byte) (int, error) {
 
 // A request that times out is sent again in full, so a follower on a slow link would never catch up.
 func TestLargeAppendCrossesSlowLink(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		n := memnet.New()
 		a, b := openNodeOn(t, slowHost{n.Host("a")}, "a"), openNode(t, n, "b")
 		defer a.shutdown()
@@ -170,7 +171,7 @@ func TestLargeAppendCrossesSlowLink(t *testing.T) {
 
 // Closing a transport ends its requests in both directions.
 func TestClosedTransport(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
 			tr, there := a.startTransport(1), b.startTransport(1)
 			for _, closed := range []*Transport{there, tr} {
@@ -232,7 +233,7 @@ func (g *oddIndexFilter) BeforeResponse(_, _ any) error {
 // A request is checked only after Raft has finished the previous one. Raft must not receive a request that the
 // filter rejects, and a failure of BeforeResponse must replace Raft's response with an error.
 func TestRPCFilter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
 			g := &oddIndexFilter{t: t}
 			to := b.NewTransport(1, make(chan raft.RPC), g)
@@ -275,7 +276,7 @@ func (f termFilter) CurrentTerm() uint64         { return uint64(f) }
 
 // While Raft writes entries, only heartbeats of its current term are acknowledged without it.
 func TestHeartbeatsDoNotWaitForWrites(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
 			const term, writeTime = 5, 3 * time.Second
 			to := b.NewTransport(1, make(chan raft.RPC), termFilter(term))

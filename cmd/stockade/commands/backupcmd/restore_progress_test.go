@@ -6,10 +6,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"stockade/cmd/stockade/admin"
+	"stockade/internal/testutil/simtime"
 )
 
 // scriptedResponses is an http.RoundTripper that responds with one body after another.
@@ -27,7 +27,7 @@ func (s *scriptedResponses) RoundTrip(*http.Request) (*http.Response, error) {
 }
 
 func TestRestoreProgressPrintsEachChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		node := &scriptedResponses{
 			`{"operations":[]}`,
 			`{"operations":[],"restore":{"phase":"verifying","percent":30}}`,
