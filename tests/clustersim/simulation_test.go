@@ -238,7 +238,8 @@ func (sim *simulation) prepareRestart(h *host) {
 	h.reconnect()
 }
 
-// exitAfterFatalError closes a failed node, and ends its process. If a part of the node is stuck, only that unlocks the data directory.
+// exitAfterFatalError closes a failed node, and ends its process. A node with a stuck part keeps its data directory locked
+// until the process ends.
 func (sim *simulation) exitAfterFatalError(h *host, n *shard.Node) {
 	if err := n.Close(context.Background()); err != nil {
 		sim.logf("%s did not close cleanly: %v", h.name, err)

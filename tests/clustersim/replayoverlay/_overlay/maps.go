@@ -25,7 +25,7 @@ func hashKey(typ *abi.MapType, key unsafe.Pointer, seed uintptr) uintptr {
 	return typ.Hasher(key, seed)
 }
 
-// hashWord equals hashKey for the maps with keys of 64 bits, whose code does not call the Hasher of their type.
+// hashWord is like hashKey, but for 64-bit keys. Go hashes those directly, instead of calling the Hasher of the map.
 func hashWord(typ *abi.MapType, key uint64, seed uintptr) uintptr {
 	if kind := typ.Key.Kind(); (kind == abi.Pointer || kind == abi.Chan) && key >= lowestHeapAddress {
 		return seed
