@@ -218,7 +218,8 @@ func (c *dropCluster) intervene(ctx context.Context, r *dropResult) error {
 		return ctx.Err()
 	}
 	r.stopSales = c.timeCommand(ctx, "cluster", "stop-sales")
-	r.resumeSales = c.timeCommand(ctx, "cluster", "resume-sales")
+	// Without the flag, the command would pause a SKU whose draw is running, and the crowd could not buy the remaining units.
+	r.resumeSales = c.timeCommand(ctx, "cluster", "resume-sales", "--allow", "interrupted-draw")
 	return nil
 }
 
