@@ -1,6 +1,9 @@
 package allocator
 
-import "errors"
+import (
+	"encoding/binary"
+	"errors"
+)
 
 // MaxSeq is the highest sequence number in a shard. It fills six bytes of a reservation ID, and lasts nine years at
 // a million records per second. Elections and restores skip some numbers. See records.Table.SkipPossiblyUsedSeqs.
@@ -27,10 +30,15 @@ var (
 	ErrReservationIDChecksum = errors.New("allocator: reservation ID checksum mismatch")
 )
 
+// The digits of an ID encode the shard (16 bits), the sequence number (48) and the checksum (16). They are converted
+// in two halves, because 80 bits do not fit in an integer.
 const (
 	idPrefix     = "r-"
-	idDigitCount = 16 // 80 bits, at five bits per character.
-	packedIDLen  = 10 // The shard (2), the sequence number (6) and the checksum (2).
+	idDigitCount = 16
+	bitsPerDigit = 5
+	halfIDDigits = idDigitCount / 2
+	halfIDBits   = halfIDDigits * bitsPerDigit
+	checksumBits = 16
 )
 
 // idAlphabet is Crockford's base 32, which leaves out letters that look like
@@ -63,20 +71,20 @@ func (m IDSalt) Format(id ReservationID) string {
 
 // AppendFormat appends the text that Format returns to b.
 func (m IDSalt) AppendFormat(b []byte, id ReservationID) []byte {
-	var text [len(idPrefix) + idDigitCount]byte
-	copy(text[:], idPrefix)
-	raw := id.pack(m)
-	var acc, n uint
-	at := len(idPrefix)
-	for _, c := range raw {
-		acc = acc<<8 | uint(c)
-		n += 8
-		for ; n >= 5; n -= 5 {
-			text[at] = idAlphabet[acc>>(n-5)&31]
-			at++
-		}
+	number := uint64(id.Shard)<<48 | id.Seq&MaxSeq
+	b = append(b, idPrefix...)
+	b = appendHalfID(b, number>>(halfIDBits-checksumBits))
+	return appendHalfID(b, number<<checksumBits|uint64(m.checksum(number)))
+}
+
+// appendHalfID appends the digits of the lowest halfIDBits of a value.
+func appendHalfID(b []byte, value uint64) []byte {
+	var digits [halfIDDigits]byte
+	for i := len(digits) - 1; i >= 0; i-- {
+		digits[i] = idAlphabet[value%uint64(len(idAlphabet))]
+		value >>= bitsPerDigit
 	}
-	return append(b, text[:]...)
+	return append(b, digits[:]...)
 }
 
 // Parse is the inverse of Format, and also accepts upper case. It fails with ErrMalformedReservationID or
@@ -85,55 +93,45 @@ func (m IDSalt) Parse(text string) (ReservationID, error) {
 	if len(text) != len(idPrefix)+idDigitCount || text[0]|0x20 != 'r' || text[1] != '-' {
 		return ReservationID{}, ErrMalformedReservationID
 	}
-	var raw [packedIDLen]byte
-	var acc, n uint
-	at := 0
-	for i := len(idPrefix); i < len(text); i++ {
-		v := idDigitValues[text[i]]
-		if v == 255 {
-			return ReservationID{}, ErrMalformedReservationID
-		}
-		acc = acc<<5 | uint(v)
-		n += 5
-		if n >= 8 {
-			raw[at] = byte(acc >> (n - 8))
-			at++
-			n -= 8
-		}
+	digits := text[len(idPrefix):]
+	high, isHighValid := parseHalfID(digits[:halfIDDigits])
+	low, isLowValid := parseHalfID(digits[halfIDDigits:])
+	if !isHighValid || !isLowValid {
+		return ReservationID{}, ErrMalformedReservationID
 	}
-	return m.unpack(raw)
-}
-
-// unpack decodes the binary form of an ID and verifies its checksum.
-func (m IDSalt) unpack(raw [packedIDLen]byte) (ReservationID, error) {
-	var id ReservationID
-	id.Shard = ShardID(raw[0])<<8 | ShardID(raw[1])
-	for _, c := range raw[2:8] {
-		id.Seq = id.Seq<<8 | uint64(c)
-	}
-	if id.pack(m) != raw {
+	number := high<<(halfIDBits-checksumBits) | low>>checksumBits
+	if uint16(low) != m.checksum(number) {
 		return ReservationID{}, ErrReservationIDChecksum
 	}
+	id := ReservationID{Shard: ShardID(number >> 48), Seq: number & MaxSeq}
 	if !id.valid() {
 		return ReservationID{}, ErrMalformedReservationID
 	}
 	return id, nil
 }
 
+// parseHalfID is the inverse of appendHalfID. It returns false if a character is not a digit.
+func parseHalfID(digits string) (value uint64, ok bool) {
+	for i := range len(digits) {
+		digit := idDigitValues[digits[i]]
+		if digit == 255 {
+			return 0, false
+		}
+		value = value<<bitsPerDigit | uint64(digit)
+	}
+	return value, true
+}
+
 func (id ReservationID) valid() bool {
 	return id.Shard < MaxShards && id.Seq >= 1 && id.Seq <= MaxSeq
 }
 
-// pack returns the binary form of the ID, including its checksum. The salt is XORed into the checksum, which does
-// not affect the errors that the checksum detects.
-func (id ReservationID) pack(m IDSalt) (raw [packedIDLen]byte) {
-	raw[0], raw[1] = byte(id.Shard>>8), byte(id.Shard)
-	for i := range 6 {
-		raw[2+i] = byte(id.Seq >> (40 - 8*i))
-	}
-	check := crc16(raw[:8]) ^ uint16(m)
-	raw[8], raw[9] = byte(check>>8), byte(check)
-	return raw
+// checksum returns the checksum of a number that consists of an ID's shard and sequence number. The salt is XORed
+// into it, which does not affect the errors that it detects.
+func (m IDSalt) checksum(number uint64) uint16 {
+	var raw [8]byte
+	binary.BigEndian.PutUint64(raw[:], number)
+	return crc16(raw[:]) ^ uint16(m)
 }
 
 // crc16 computes the CRC-16 of b with the CCITT polynomial. It detects every error within 16 adjacent bits, which

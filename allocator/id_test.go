@@ -24,6 +24,24 @@ func TestReservationIDText(t *testing.T) {
 	}
 }
 
+// TestReservationIDTextIsStable compares IDs with the text of earlier releases, which shops keep with their orders.
+func TestReservationIDTextIsStable(t *testing.T) {
+	const salt = IDSalt(0xbeef)
+	for text, id := range map[string]ReservationID{
+		"r-00000000000037zg": {0, 1},
+		"r-007g0007bf6hbp5p": {15, 123_456_789},
+		"r-0800200000000heq": {512, 1 << 40},
+		"r-0fzzzzzzzzzzyx8a": {1023, MaxSeq},
+	} {
+		if got := salt.Format(id); got != text {
+			t.Errorf("ID %v is formatted as %q, want %q", [2]any{id.Shard, id.Seq}, got, text)
+		}
+		if got, err := salt.Parse(text); err != nil || got != id {
+			t.Errorf("Parse(%q) = %v, %v, want %v and no error", text, got, err, id)
+		}
+	}
+}
+
 // TestReservationIDTypos checks that a wrong character or a swap of adjacent characters never yields another valid
 // ID.
 func TestReservationIDTypos(t *testing.T) {

@@ -45,25 +45,32 @@ func (t Time) String() string {
 // AppendText appends t, formatted with [TimeLayout], to b. A time after the year 9999 is written as the last
 // millisecond of that year, and likewise before the year 0. It never returns an error.
 func (t Time) AppendText(b []byte) ([]byte, error) {
-	at := time.UnixMilli(int64(min(max(t, earliestWrittenTime), latestWrittenTime))).UTC()
-	year, month, day := at.Date()
+	t = min(max(t, earliestWrittenTime), latestWrittenTime)
 	// Every reservation response has two timestamps, and AppendFormat is several times slower than this code.
-	hour, minute, second := at.Clock()
-	millisecond := at.Nanosecond() / int(time.Millisecond)
-	b = appendTwoDigits(b, year/100)
-	b = append(appendTwoDigits(b, year%100), '-')
-	b = append(appendTwoDigits(b, int(month)), '-')
-	b = append(appendTwoDigits(b, day), 'T')
-	b = append(appendTwoDigits(b, hour), ':')
-	b = append(appendTwoDigits(b, minute), ':')
-	b = append(appendTwoDigits(b, second), '.')
-	b = append(b, byte('0'+millisecond/100))
-	return append(appendTwoDigits(b, millisecond%100), 'Z'), nil
+	year, month, day := time.UnixMilli(int64(t)).UTC().Date()
+	ofDay := uint32(uint64(t-earliestWrittenTime) % millisecondsPerDay) // The earliest time is at midnight.
+	b = append(b, TimeLayout...)
+	text := b[len(b)-len(TimeLayout):]
+	putTwoDigits(text[0:2], uint32(year)/100)
+	putTwoDigits(text[2:4], uint32(year)%100)
+	putTwoDigits(text[5:7], uint32(month))
+	putTwoDigits(text[8:10], uint32(day))
+	putTwoDigits(text[11:13], ofDay/3_600_000)
+	putTwoDigits(text[14:16], ofDay/60_000%60)
+	putTwoDigits(text[17:19], ofDay/1000%60)
+	putTwoDigits(text[20:22], ofDay/10%100)
+	text[22] = byte('0' + ofDay%10)
+	return b, nil
 }
 
-// appendTwoDigits appends n, which must be below 100, with a leading zero. A loop for any number of digits would divide
+const millisecondsPerDay = 24 * 60 * 60 * 1000
+
+// putTwoDigits writes n, which must be below 100, with a leading zero. A loop for any number of digits would divide
 // by a variable, which is much slower.
-func appendTwoDigits(b []byte, n int) []byte { return append(b, byte('0'+n/10), byte('0'+n%10)) }
+func putTwoDigits(text []byte, n uint32) {
+	text[0] = byte('0' + n/10)
+	text[1] = byte('0' + n%10)
+}
 
 // MarshalText returns t formatted with [TimeLayout]. It never returns an error.
 func (t Time) MarshalText() ([]byte, error) {
