@@ -30,14 +30,15 @@ var (
 	ErrReservationIDChecksum = errors.New("allocator: reservation ID checksum mismatch")
 )
 
-// The digits of an ID encode the shard (16 bits), the sequence number (48) and the checksum (16). They are converted
-// in two halves, because 80 bits do not fit in an integer.
+// The digits of an ID encode the shard (16 bits), the sequence number (48) and the checksum (16). The digits are
+// converted in two halves, because 80 bits do not fit in an integer.
 const (
 	idPrefix     = "r-"
 	idDigitCount = 16
 	bitsPerDigit = 5
 	halfIDDigits = idDigitCount / 2
 	halfIDBits   = halfIDDigits * bitsPerDigit
+	seqBits      = 48
 	checksumBits = 16
 )
 
@@ -71,7 +72,7 @@ func (m IDSalt) Format(id ReservationID) string {
 
 // AppendFormat appends the text that Format returns to b.
 func (m IDSalt) AppendFormat(b []byte, id ReservationID) []byte {
-	number := uint64(id.Shard)<<48 | id.Seq&MaxSeq
+	number := uint64(id.Shard)<<seqBits | id.Seq&MaxSeq
 	b = append(b, idPrefix...)
 	b = appendHalfID(b, number>>(halfIDBits-checksumBits))
 	return appendHalfID(b, number<<checksumBits|uint64(m.checksum(number)))
@@ -103,7 +104,7 @@ func (m IDSalt) Parse(text string) (ReservationID, error) {
 	if uint16(low) != m.checksum(number) {
 		return ReservationID{}, ErrReservationIDChecksum
 	}
-	id := ReservationID{Shard: ShardID(number >> 48), Seq: number & MaxSeq}
+	id := ReservationID{Shard: ShardID(number >> seqBits), Seq: number & MaxSeq}
 	if !id.valid() {
 		return ReservationID{}, ErrMalformedReservationID
 	}

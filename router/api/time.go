@@ -48,18 +48,20 @@ func (t Time) AppendText(b []byte) ([]byte, error) {
 	t = min(max(t, earliestWrittenTime), latestWrittenTime)
 	// Every reservation response has two timestamps, and AppendFormat is several times slower than this code.
 	year, month, day := time.UnixMilli(int64(t)).UTC().Date()
-	ofDay := uint32(uint64(t-earliestWrittenTime) % millisecondsPerDay) // The earliest time is at midnight.
+	millisecondOfDay := uint32(uint64(t-earliestWrittenTime) % millisecondsPerDay) // The earliest time is at midnight.
+
+	// The layout supplies the separators, and its digits are overwritten.
 	b = append(b, TimeLayout...)
 	text := b[len(b)-len(TimeLayout):]
 	putTwoDigits(text[0:2], uint32(year)/100)
 	putTwoDigits(text[2:4], uint32(year)%100)
 	putTwoDigits(text[5:7], uint32(month))
 	putTwoDigits(text[8:10], uint32(day))
-	putTwoDigits(text[11:13], ofDay/3_600_000)
-	putTwoDigits(text[14:16], ofDay/60_000%60)
-	putTwoDigits(text[17:19], ofDay/1000%60)
-	putTwoDigits(text[20:22], ofDay/10%100)
-	text[22] = byte('0' + ofDay%10)
+	putTwoDigits(text[11:13], millisecondOfDay/3_600_000)
+	putTwoDigits(text[14:16], millisecondOfDay/60_000%60)
+	putTwoDigits(text[17:19], millisecondOfDay/1000%60)
+	putTwoDigits(text[20:22], millisecondOfDay/10%100)
+	text[22] = byte('0' + millisecondOfDay%10)
 	return b, nil
 }
 

@@ -170,3 +170,14 @@ func checkRead(t *testing.T, kind reflect.Type, body []byte) {
 		t.Fatal(err)
 	}
 }
+
+// TestShortFirstItemPreallocatesLittle checks that a small body cannot allocate the largest batch. The memory budget
+// counts the items that a body really has.
+func TestShortFirstItemPreallocatesLittle(t *testing.T) {
+	body := `{"actions":[0` + strings.Repeat(" ", MaxBatchItems) + `]}`
+	var request api.ActionsRequest
+	new(Decoder).Read([]byte(body), &request)
+	if got, limit := cap(request.Actions), MaxBatchItems/20; len(request.Actions) != 1 || got > limit {
+		t.Errorf("the batch has %d items and room for %d, want 1 item and room for at most %d", len(request.Actions), got, limit)
+	}
+}
