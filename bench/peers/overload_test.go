@@ -125,6 +125,7 @@ var otherDropCases = []dropCase{
 
 // measureOverload runs stockade bench crowd above the capacity of a cluster. It prints each run when it ends, and then
 // a table of all rounds. Each round runs every case, so that a slow phase of the machine affects all cases alike.
+// The builds take turns at running first.
 func (b *benchmark) measureOverload(cases []dropCase) {
 	// Catch signals, so that the control groups are always removed.
 	ctx, stop := signal.NotifyContext(b.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
@@ -134,7 +135,8 @@ func (b *benchmark) measureOverload(cases []dropCase) {
 	for round := range rounds {
 		for _, d := range cases {
 			b.subtest(d.String(), func(b *benchmark) {
-				for _, binary := range b.builds {
+				for turn := range b.builds {
+					binary := b.builds[(round+turn)%len(b.builds)]
 					result := b.measureDrop(ctx, binary, d)
 					fmt.Printf("\n%s%v, peak of %v, round %d of %d\n\n", binary.label, d, peakDuration, round+1, rounds)
 					result.print()
