@@ -44,8 +44,9 @@ type followUp struct {
 // goroutines.
 const followUpQueueSize = 1024
 
-// run sends requests until the schedule or ctx ends, and then waits for all responses and follow-ups.
-func (d *driver) run(ctx context.Context) {
+// run sends reservations until the schedule or ctx ends, and waits for their responses. The caller must then call the
+// returned function, which waits for the remaining follow-ups.
+func (d *driver) run(ctx context.Context) (awaitFollowUps func()) {
 	stop := context.AfterFunc(ctx, func() { d.stopped.Store(true) })
 	defer stop()
 	d.dueFollowUps = make(chan followUp, followUpQueueSize)
@@ -57,9 +58,11 @@ func (d *driver) run(ctx context.Context) {
 		}
 	}
 	workers.Wait()
-	d.pendingFollowUps.Wait()
-	close(d.dueFollowUps)
-	followers.Wait()
+	return func() {
+		d.pendingFollowUps.Wait()
+		close(d.dueFollowUps)
+		followers.Wait()
+	}
 }
 
 // worker sends requests sequentially on its own connection.

@@ -30,6 +30,7 @@ type fakeCluster struct {
 	reservationCount int
 	minTimeout       time.Duration // The shortest timeout of any request so far, or 0.
 	longestTTL       time.Duration // The longest TTL of any reservation so far.
+	followUps        []time.Time   // The arrivals of single confirmations and cancellations.
 	stall            chan struct{} // If set, single reserve requests block until it is closed.
 }
 
@@ -130,6 +131,7 @@ func (f *fakeCluster) handleReservations(mux *http.ServeMux) {
 	mux.HandleFunc("POST /v1/reservations/{id}/{verb}", func(w http.ResponseWriter, r *http.Request) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
+		f.followUps = append(f.followUps, time.Now())
 		reservation := f.byID[r.PathValue("id")]
 		f.act(reservation, api.ActionOp(r.PathValue("verb")))
 		writeJSON(w, http.StatusOK, reservation)

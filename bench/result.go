@@ -15,7 +15,7 @@ const ResultFormatVersion = 1
 type Result struct {
 	Format      int       `json:"format"`
 	Started     time.Time `json:"started"`
-	Seconds     float64   `json:"seconds"`     // The duration of the measured phase.
+	Seconds     float64   `json:"seconds"`     // The duration of the measured phase, until its last reservation ended.
 	Interrupted bool      `json:"interrupted"` // the run ended early
 
 	Settings Settings    `json:"settings"`

@@ -50,6 +50,34 @@ func TestEveryWorkload(t *testing.T) {
 	}
 }
 
+// TestRatesExcludeTheWaitForFollowUps checks that the rates and the windows end with the last reservation. The
+// confirmations and cancellations after it must still be counted.
+func TestRatesExcludeTheWaitForFollowUps(t *testing.T) {
+	f := newFakeCluster(t, "")
+	cfg := f.config("mix")
+	cfg.Arrivals, cfg.Rate = Constant, 400
+	r := runOnce(t, &cfg)
+
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	// The buyers think for longer than the run lasts, so most follow-ups arrive after it.
+	lateFollowUp := f.followUps[len(f.followUps)*9/10].Sub(r.Started).Seconds()
+	lastWindow := r.Windows[len(r.Windows)-1]
+	if windowsEnd := lastWindow.At + lastWindow.Seconds; r.Seconds >= lateFollowUp || windowsEnd >= lateFollowUp {
+		t.Errorf("the rates cover %.3f s and the windows %.3f s, want both to end before the last tenth of the follow-ups, from %.3f s",
+			r.Seconds, windowsEnd, lateFollowUp)
+	}
+	var counted int64
+	for _, op := range r.Operations {
+		if op.Name == "confirm" || op.Name == "cancel" {
+			counted += op.Outcomes[0].Count
+		}
+	}
+	if counted != int64(len(f.followUps)) {
+		t.Errorf("the result counts %d follow-ups, want the %d that the cluster received", counted, len(f.followUps))
+	}
+}
+
 func runOnce(t *testing.T, cfg *Config) *Result {
 	t.Helper()
 	suite.Require(t, suite.Full) // It uses real time and needs an idle CPU core.
