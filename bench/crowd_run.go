@@ -78,11 +78,6 @@ func (r *benchmarkRun) rehearse(ctx context.Context, shopperApp application) (or
 	return c.orders, nil
 }
 
-// announce reports the start of a step.
-func (r *benchmarkRun) announce(format string, args ...any) {
-	r.onProgress(Progress{Step: fmt.Sprintf(format, args...)})
-}
-
 func (r *benchmarkRun) buyerPrefix() string { return r.namePrefix + "-buyer-" }
 
 // newCrowd returns a crowd without shoppers, which wants the first of the SKUs.

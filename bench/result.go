@@ -15,7 +15,7 @@ const ResultFormatVersion = 1
 type Result struct {
 	Format      int       `json:"format"`
 	Started     time.Time `json:"started"`
-	Seconds     float64   `json:"seconds"`     // The duration of the measured phase, until its last reservation ended.
+	Seconds     float64   `json:"seconds"`     // The duration of the measured phase, until the response to its last reservation.
 	Interrupted bool      `json:"interrupted"` // the run ended early
 
 	Settings Settings    `json:"settings"`
@@ -68,8 +68,8 @@ type Settings struct {
 	Draw               float64  `json:"draw_seconds,omitempty"`
 }
 
-// Rates contains reservations per second over the measured phase, which ends with the last response. For the crowd
-// workload, it contains the calls that were due during the peak.
+// Rates contains reservations per second over Result.Seconds. For the crowd workload, it contains the calls that were
+// due during the peak.
 type Rates struct {
 	Offered   float64 `json:"offered"`  // Reservations that were due.
 	Completed float64 `json:"answered"` // Reservations that were sent and have a known outcome.

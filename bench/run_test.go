@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -60,12 +61,18 @@ func TestRatesExcludeTheWaitForFollowUps(t *testing.T) {
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	// The buyers think for longer than the run lasts, so most follow-ups arrive after it.
+	if len(f.followUps) == 0 {
+		t.Fatal("the cluster received no follow-up, want some")
+	}
+	// Most buyers think for longer than the run lasts.
 	lateFollowUp := f.followUps[len(f.followUps)*9/10].Sub(r.Started).Seconds()
 	lastWindow := r.Windows[len(r.Windows)-1]
 	if windowsEnd := lastWindow.At + lastWindow.Seconds; r.Seconds >= lateFollowUp || windowsEnd >= lateFollowUp {
 		t.Errorf("the rates cover %.3f s and the windows %.3f s, want both to end before the last tenth of the follow-ups, from %.3f s",
 			r.Seconds, windowsEnd, lateFollowUp)
+	}
+	if accepted := int(math.Round(r.Rates.Accepted * r.Seconds)); accepted != f.reservationCount {
+		t.Errorf("the accepted rate amounts to %d reservations, want the %d that the cluster accepted", accepted, f.reservationCount)
 	}
 	var counted int64
 	for _, op := range r.Operations {

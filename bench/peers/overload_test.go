@@ -133,10 +133,10 @@ func (b *benchmark) measureOverload(cases []dropCase) {
 	results := make(dropTable)
 	defer results.print(cases, b.builds)
 	for round := range rounds {
-		for _, d := range cases {
+		for i, d := range cases {
 			b.subtest(d.String(), func(b *benchmark) {
 				for turn := range b.builds {
-					binary := b.builds[(round+turn)%len(b.builds)]
+					binary := b.builds[(round+i+turn)%len(b.builds)]
 					result := b.measureDrop(ctx, binary, d)
 					fmt.Printf("\n%s%v, peak of %v, round %d of %d\n\n", binary.label, d, peakDuration, round+1, rounds)
 					result.print()
