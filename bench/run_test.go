@@ -47,6 +47,9 @@ func TestEveryWorkload(t *testing.T) {
 			if w.defaultBatchSize == 0 && w.Name != "sellout" && r.Proof.AcceptedRetries == 0 {
 				t.Error("no reservation was retried, want some")
 			}
+			if w.defaultBatchSize > 0 && r.Settings.RetryFraction != 0 {
+				t.Errorf("the result claims to have repeated %v of the reservations, want 0 for batches", r.Settings.RetryFraction)
+			}
 		})
 	}
 }
