@@ -255,11 +255,19 @@ func fillDisk(sim *simulation, rng *rand.Rand) (func() error, error) {
 	return func() error { h.disk.SetFull(false); return nil }, nil
 }
 
-// jumpClock moves the wall clock of one host by up to a day, until the next call or the end of the run. It resets
-// the other clocks, so a majority is always correct.
+// clockReadingLifetime exceeds statusTimeout of package shard, which limits the round in which a new leader reads the
+// clocks of the nodes.
+const clockReadingLifetime = 1100 * time.Millisecond
+
+// jumpClock moves the wall clock of one host by up to a day, until the next call or the end of the run. A majority of
+// the clocks must be correct, also in readings from different moments of one round. jumpClock therefore resets the
+// previous wrong clock first, and waits until no reading of that clock is in use.
 func jumpClock(sim *simulation, rng *rand.Rand) (func() error, error) {
 	for _, h := range sim.hosts {
-		h.clock.wallOffset.Store(0)
+		if h.clock.wallOffset.Swap(0) != 0 {
+			sim.logf("the clock of %s is correct again", h.name)
+			time.Sleep(clockReadingLifetime)
+		}
 	}
 	offset := time.Duration(rng.Int64N(int64(48*time.Hour))) - 24*time.Hour
 	h := sim.randomHost(rng)
