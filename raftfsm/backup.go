@@ -39,8 +39,12 @@ const (
 	compressionWindow = 1 << 20
 )
 
-// ErrBackupDamaged means that the input is not a backup, is corrupt, or is truncated.
-var ErrBackupDamaged = errors.New("the backup is corrupt")
+var (
+	// ErrNotBackup means that the input does not start like a backup. It may be an intact backup in a compressed file.
+	ErrNotBackup = errors.New("the file is not a backup")
+	// ErrBackupDamaged means that the input starts like a backup, but is corrupt or truncated.
+	ErrBackupDamaged = errors.New("the backup is corrupt")
+)
 
 // BackupHeader describes the cluster from which a backup was taken. It is confidential, because it contains
 // HashSecret.
@@ -141,11 +145,10 @@ type BackupReader struct {
 
 // NewBackupReader reads and validates the header of a backup.
 func NewBackupReader(r io.Reader) (*BackupReader, error) {
-	magic := make([]byte, len(backupMagic))
-	if _, err := io.ReadFull(r, magic); err != nil || string(magic) != backupMagic {
-		return nil, fmt.Errorf("%w: the file does not start with a backup header", ErrBackupDamaged)
+	if err := readBackupMagic(r); err != nil {
+		return nil, err
 	}
-	b := &BackupReader{frames: &frameReader{src: &offsetReader{r: r, offset: int64(len(magic))}}}
+	b := &BackupReader{frames: &frameReader{src: &offsetReader{r: r, offset: int64(len(backupMagic))}}}
 	header, err := io.ReadAll(io.LimitReader(b.NextShard(), maxBackupHeaderLen))
 	if err != nil {
 		return nil, wrapBackupError(err)
@@ -154,6 +157,19 @@ func NewBackupReader(r io.Reader) (*BackupReader, error) {
 		return nil, fmt.Errorf("%w: cannot read the header: %w", ErrBackupDamaged, err)
 	}
 	return b, b.Header.validate()
+}
+
+// readBackupMagic reads the first bytes of a backup, and returns an error unless they are backupMagic.
+func readBackupMagic(r io.Reader) error {
+	magic := make([]byte, len(backupMagic))
+	n, err := io.ReadFull(r, magic)
+	switch {
+	case errors.Is(err, io.EOF):
+		return fmt.Errorf("%w, because it is empty: use another file, and check the command that wrote this one", ErrNotBackup)
+	case string(magic[:n]) != backupMagic[:n]:
+		return fmt.Errorf("%w: unpack it first if it is compressed or encrypted, and otherwise use another file", ErrNotBackup)
+	}
+	return wrapBackupError(err)
 }
 
 // validate checks the header values that a reader relies on. Checksums prove only that the bytes are unchanged.

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"io/fs"
+	"strings"
 	"testing"
 	"testing/iotest"
 
@@ -39,6 +41,31 @@ func TestBackupStreamPassesBackupsUnchanged(t *testing.T) {
 	}
 }
 
+// errorOfDamaged returns the expected error for a damaged backup, which is recognizable only by its first bytes.
+func errorOfDamaged(file []byte) error {
+	if n := min(len(file), len(backupMagic)); n == 0 || string(file[:n]) != backupMagic[:n] {
+		return ErrNotBackup
+	}
+	return ErrBackupDamaged
+}
+
+func TestOtherFileIsNotCalledCorrupt(t *testing.T) {
+	for content, advice := range map[string]string{
+		"":                                 "it is empty: use another file",
+		"\n":                               "use another file",
+		"sku,on_hand\nmug,5\n":             "use another file",
+		"\x1f\x8b\x08\x00\x00\x00\x00\x00": "unpack it first if it is compressed",
+	} {
+		_, err := NewBackupReader(strings.NewReader(content))
+		if !errors.Is(err, ErrNotBackup) || strings.Contains(err.Error(), "corrupt") || !strings.Contains(err.Error(), advice) {
+			t.Errorf("reading %q returned %v, want ErrNotBackup with the advice %q", content, err, advice)
+		}
+	}
+	if _, err := NewBackupReader(iotest.ErrReader(fs.ErrPermission)); !errors.Is(err, fs.ErrPermission) {
+		t.Errorf("a failed read returned %v, want its own error", err)
+	}
+}
+
 func TestBackupStreamFindsDamage(t *testing.T) {
 	good := newerBackup(t, 2*dataFramePayloadSize)
 	wantDamage := func(change string, at int, file []byte) {
@@ -47,8 +74,8 @@ func TestBackupStreamFindsDamage(t *testing.T) {
 		if err == nil {
 			_, err = io.Copy(io.Discard, stream)
 		}
-		if !errors.Is(err, ErrBackupDamaged) {
-			t.Errorf("%s at byte %d: got %v, want ErrBackupDamaged", change, at, err)
+		if want := errorOfDamaged(file); !errors.Is(err, want) {
+			t.Errorf("%s at byte %d: got %v, want %v", change, at, err, want)
 		}
 	}
 	secondFrame := len(backupMagic) + frameHeaderLen + dataFramePayloadSize

@@ -66,11 +66,11 @@ func TestBackupDamageIsFound(t *testing.T) {
 	for i := range good {
 		bad := bytes.Clone(good)
 		bad[i] ^= 1 << (i % 8)
-		if _, _, err := VerifyBackup(bytes.NewReader(bad), nil); !errors.Is(err, ErrBackupDamaged) {
-			t.Errorf("byte %d modified: got %v, want ErrBackupDamaged", i, err)
+		if _, _, err := VerifyBackup(bytes.NewReader(bad), nil); !errors.Is(err, errorOfDamaged(bad)) {
+			t.Errorf("byte %d modified: got %v, want %v", i, err, errorOfDamaged(bad))
 		}
-		if _, _, err := VerifyBackup(bytes.NewReader(good[:i]), nil); !errors.Is(err, ErrBackupDamaged) {
-			t.Errorf("truncated to %d bytes: got %v, want ErrBackupDamaged", i, err)
+		if _, _, err := VerifyBackup(bytes.NewReader(good[:i]), nil); !errors.Is(err, errorOfDamaged(good[:i])) {
+			t.Errorf("truncated to %d bytes: got %v, want %v", i, err, errorOfDamaged(good[:i]))
 		}
 	}
 	if _, _, err := VerifyBackup(bytes.NewReader(append(good, 0)), nil); !errors.Is(err, ErrBackupDamaged) {

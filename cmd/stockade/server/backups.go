@@ -65,7 +65,7 @@ func toBackupProblem(err error) error {
 	case errors.As(err, &halfRestored):
 	case errors.As(err, &unavailable):
 		return &router.Unavailable{Shard: unavailable.Shard, Reason: unavailable.Reason, Since: unavailable.Since}
-	case errors.Is(err, raftfsm.ErrBackupDamaged):
+	case errors.Is(err, raftfsm.ErrBackupDamaged), errors.Is(err, raftfsm.ErrNotBackup):
 		code = problems.BackupDamaged
 	case errors.Is(err, backup.ErrSettingsMismatch):
 		code = problems.BackupSettingsMismatch

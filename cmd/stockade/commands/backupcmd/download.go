@@ -47,6 +47,9 @@ func startBackupDownload(ctx context.Context, node *admin.Client, request admin.
 	if d.transportErr != nil || errors.Is(err, raftfsm.ErrSnapshotDamaged) { // The response began like a backup.
 		return nil, d.incompleteError(err)
 	}
+	if errors.Is(err, raftfsm.ErrNotBackup) { // Its advice is about a file.
+		err = errors.New("check --ops-url and any proxy in between")
+	}
 	return nil, &downloadError{fmt.Errorf("%s did not respond with a backup: %w", node, err)}
 }
 
