@@ -18,13 +18,15 @@ const (
 	Rules10 RulesVersion = 10
 	// Rules12 is the rules version of format 12.
 	Rules12 RulesVersion = 12
+	// Rules13 is the rules version of format 13.
+	Rules13 RulesVersion = 13
 	// NewestRules is the highest version that this release can apply.
-	NewestRules = Rules12
+	NewestRules = Rules13
 )
 
 // RulesOfFormat returns the rules version that a cluster with the given format version uses.
 func RulesOfFormat(format uint8) RulesVersion {
-	for _, rules := range []RulesVersion{Rules12, Rules10, Rules9, Rules7, Rules6} {
+	for _, rules := range []RulesVersion{Rules13, Rules12, Rules10, Rules9, Rules7, Rules6} {
 		if format >= uint8(rules) {
 			return rules
 		}

@@ -216,7 +216,7 @@ func TestEntryFixtures(t *testing.T) {
 			commands = all[:22]
 		case written < format.Version11:
 			commands = all[:26]
-		case written < format.KeyedPolicyChanges:
+		case written < format.Version12:
 			commands = all[:27]
 		}
 		got, decoded := decodeAll(t, b)

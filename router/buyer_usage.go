@@ -20,7 +20,7 @@ func (r *skuOps) ResetBuyerUsage(
 	ctx context.Context, anchor *allocator.BucketReport, buyerID, key string,
 ) (before api.Buyer, replayed bool, err error) {
 	cmd := allocator.CountBuyerUnits{Reset: true}
-	if r.honorsPolicyKey(key) {
+	if key != "" {
 		cmd.Key = r.hasher.sum(domainResetBuyer, string(anchor.SKU), buyerID, key)
 		cmd.Fingerprint = r.hasher.fingerprint(newCanonicalBody(domainResetBuyer).text(string(anchor.SKU)))
 		cmd.KeyTime = keyTime(key)

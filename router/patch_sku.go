@@ -7,7 +7,6 @@ import (
 	"math"
 
 	"stockade/allocator"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/plan"
 	"stockade/router/policy"
@@ -25,16 +24,10 @@ type PatchSKURequest struct {
 	Patch []byte // The valid JSON merge patch that Change applies. It is needed only with a key.
 }
 
-// honorsPolicyKey reports whether a patch, a resume or the reset of one buyer is sent with the client's idempotency key. The
-// key is ignored until the cluster's format has such commands, because clients send one without being asked to.
-func (r *core) honorsPolicyKey(key string) bool {
-	return key != "" && r.members.Cluster().Format >= format.KeyedPolicyChanges
-}
-
 // PatchSKU changes part of a SKU's policy. It returns the errors of req.Change unchanged, and can be rejected like PutSKU,
 // or with an *Objected. Only a request with a key can be a replay. Its result then has neither Put nor Previous.
 func (r *Router) PatchSKU(ctx context.Context, req *PatchSKURequest) (SKUChangeResult, error) {
-	isKeyed := r.honorsPolicyKey(req.Key)
+	isKeyed := req.Key != ""
 	for {
 		anchor, err := r.ReadAtAnchor(ctx, req.SKU)
 		if err != nil {

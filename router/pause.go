@@ -34,7 +34,7 @@ type ResumeRequest struct {
 // The command requires the version that was planned, so that it cannot end a pause that the planner has not seen.
 func (r *Router) Resume(ctx context.Context, req *ResumeRequest) (SKUChangeResult, error) {
 	cmd := allocator.SetPaused{SKU: allocator.SKU(req.SKU)}
-	isKeyed := r.honorsPolicyKey(req.Key)
+	isKeyed := req.Key != ""
 	if isKeyed {
 		cmd.Key = r.hasher.commandKey(domainResume, req.SKU, req.Key)
 		cmd.Fingerprint = r.hasher.fingerprint(newCanonicalBody(domainResume).text(req.SKU))

@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"stockade/allocator"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/plan"
 )
@@ -34,7 +33,7 @@ func (r *Router) PlanAndPutSKU(ctx context.Context, req *PutSKURequest, checks P
 			return SKUChangeResult{}, err
 		}
 		// The version cannot go into IfMatch, which is in the fingerprint, and whose conflict the ledger stores under the key.
-		if anchor != nil && req.IfMatch == 0 && r.members.Cluster().Format >= format.KeyedPolicyChanges {
+		if anchor != nil && req.IfMatch == 0 {
 			cmd.PlannedVersion = anchor.Policy.PublicVersion()
 		}
 		res, err := r.proposeAtAnchor(ctx, req.SKU, cmd)

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/imports"
 	"stockade/router/stockfile"
@@ -293,20 +292,4 @@ func TestDeliveryIsAddedOnceInAnyCase(t *testing.T) {
 	if s := h.importFile("delivery=dn-7", file); s.Same != 1 {
 		t.Errorf("the import of a delivery with a typed key returned %+v, want an unchanged row", s)
 	}
-}
-
-// TestDeliveryIsAddedOnceDuringFinalization repeats a delivery at a router that does not yet see the newest format.
-func TestDeliveryIsAddedOnceDuringFinalization(t *testing.T) {
-	const file = "sku,qty\nmug,20\n"
-	h := newHarness(t)
-	h.importFile("delivery=dn-100", file)
-	h.members.cluster.Format = format.CaselessDeliveries - 1
-	h.importFile("delivery=dn-100", file)
-	h.do("POST", "/v1/skus/mug/restock", `{"quantity":20,"reference":"dn-100"}`, "Idempotency-Key: dn-100").wantStatus(http.StatusOK)
-	h.wantMugsOnHand("after the repetitions", 30)
-
-	h.importFile("delivery=dn-101", file)
-	h.members.cluster.Format = format.CaselessDeliveries
-	h.importFile("delivery=dn-101", file)
-	h.wantMugsOnHand("after a delivery of the earlier format and its repetition", 50)
 }

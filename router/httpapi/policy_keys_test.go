@@ -145,17 +145,3 @@ func TestRetryOfBuyerResetKeepsLaterUsage(t *testing.T) {
 		h.do("POST", "/v1/reservations", reserveOne).wantProblem(http.StatusConflict, "buyer-limit-exceeded")
 	}
 }
-
-func TestOptionalKeysAreIgnoredBeforeFinalization(t *testing.T) {
-	h := newHarnessBeforeFinalization(t)
-	h.do("POST", "/v1/skus/mug/pause", "").wantStatus(http.StatusOK)
-	h.do("POST", "/v1/skus/mug/resume", "", "Idempotency-Key: k").wantStatus(http.StatusOK)
-	h.do("PATCH", "/v1/skus/mug", `{"low_at":1}`, "Idempotency-Key: k").wantStatus(http.StatusOK)
-	h.do("PATCH", "/v1/skus/mug", `{"low_at":2}`, "Idempotency-Key: k").wantStatus(http.StatusOK)
-	h.do("DELETE", "/v1/skus/mug/buyers/ann", "", "Idempotency-Key: k").wantStatus(http.StatusNoContent)
-	for shard, ledger := range h.shards.Ledgers {
-		if ledger.Rules() >= allocator.Rules12 {
-			t.Errorf("shard %d has the rules %d, want those that the previous release can apply", shard, ledger.Rules())
-		}
-	}
-}

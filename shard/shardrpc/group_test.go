@@ -13,7 +13,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
-	"stockade/raftfsm/format"
 )
 
 // testGroup is a proposal of numbered reservations that records its responses.
@@ -116,21 +115,18 @@ func TestEndOfGroupEndsNoLaterOutage(t *testing.T) {
 
 func TestGroupTakesFewRequests(t *testing.T) {
 	for name, tc := range map[string]struct {
-		format               format.Version
 		commands, commandLen int
 		want                 []int // the commands in each request
 	}{
-		"small":                {format.ProposalGroups, 200, 90, []int{200}},
-		"many commands":        {format.ProposalGroups, maxGroupCommands + 1, 4, []int{maxGroupCommands, 1}},
-		"many bytes":           {format.ProposalGroups, 5, maxGroupBytes/2 - 4, []int{2, 2, 1}},
-		"large commands":       {format.ProposalGroups, 2, maxGroupBytes, []int{1, 1}},
-		"before the new frame": {format.ProposalGroups - 1, 3, 90, []int{1, 1, 1}},
+		"small":          {200, 90, []int{200}},
+		"many commands":  {maxGroupCommands + 1, 4, []int{maxGroupCommands, 1}},
+		"many bytes":     {5, maxGroupBytes/2 - 4, []int{2, 2, 1}},
+		"large commands": {2, maxGroupBytes, []int{1, 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				node, arrived := holdingNode()
 				c := waitConnected(t, startServer(t, node).client(t, "n1"))
-				c.cfg.Format = func() format.Version { return tc.format }
 				g := newTestGroup(t, tc.commands, tc.commandLen)
 				c.Propose(&g.Proposal)
 				time.Sleep(10 * time.Millisecond)

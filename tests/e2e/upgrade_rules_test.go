@@ -31,22 +31,6 @@ func (s *replayShop) changePolicy(p *proctest.Process, method, action, key strin
 	return sku
 }
 
-// expectRulesOfFormat11 checks that every process accepts the requests that format 12 treats differently: a resume and a
-// PATCH with a key, and a guest under a limit.
-func (s *replayShop) expectRulesOfFormat11() {
-	s.t.Helper()
-	for i, p := range s.processes {
-		s.changePolicy(p, http.MethodPost, "/pause", "", nil)
-		resumed := s.changePolicy(p, http.MethodPost, "/resume", client.NewKey(), nil)
-		lowAt := int64(i + 1)
-		patched := s.changePolicy(p, http.MethodPatch, "", client.NewKey(), map[string]any{"low_at": lowAt})
-		if resumed.Paused || patched.LowAt != lowAt {
-			s.t.Errorf("%s returned paused=%t and low_at=%d, want false and %d", p.ID, resumed.Paused, patched.LowAt, lowAt)
-		}
-		s.reserveAsGuest(p)
-	}
-}
-
 // expectRulesOfFormat12 checks that every process rejects a guest under a limit, and replays a resume. The reservation that
 // a guest created before the finalization must still confirm.
 func (s *replayShop) expectRulesOfFormat12(guestID string) {

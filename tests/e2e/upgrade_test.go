@@ -209,9 +209,6 @@ func (u *upgradeRun) check() {
 	u.shop.orderAndReplay()
 	u.shop.expectOutOfStock()
 	u.shop.expectOutOfStockInBatches()
-	if u.format < format.RequiredBuyers {
-		u.shop.expectRulesOfFormat11()
-	}
 	cursor := eventCursor(u.t, u.routers[0])
 	u.scenarios.advance(u.format)
 	expectSameEvents(u.t, u.shop.processes, cursor)

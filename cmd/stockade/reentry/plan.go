@@ -13,7 +13,6 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/reentry/missing"
 	"stockade/raftfsm"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/diagnose"
 )
@@ -41,7 +40,6 @@ type Plan struct {
 
 	awaitedReentry   bool            // The cluster's api.Sales.AwaitsReentry before the run.
 	hadGap           bool            // The cluster's api.Sales.HasReentryGap before the run.
-	hasSafeReentry   bool            // The cluster has format.SafeReentry.
 	hasSeveralShards bool            // Several shards are active.
 	allowsBackorders map[string]bool // It is true for the SKUs of the missing orders that have a backorder limit.
 }
@@ -70,7 +68,6 @@ func NewPlan(ctx context.Context, cluster API, changes *missing.Changes, now tim
 
 		awaitedReentry:   status.SalesStopped.AwaitsReentry,
 		hadGap:           status.SalesStopped.HasReentryGap,
-		hasSafeReentry:   format.Version(status.Format) >= format.SafeReentry,
 		hasSeveralShards: len(diagnose.ActiveShards(status)) > 1,
 	}
 	return p, p.inspectSKUs(ctx)

@@ -79,9 +79,8 @@ func (r *run) enter(ctx context.Context, route orderRoute, orders []*order) erro
 	for part := range slices.Chunk(orders, ordersPerPart) {
 		items := make([]api.ReenterOrder, len(part))
 		for i, o := range part {
-			items[i] = api.ReenterOrder{IdempotencyKey: keyPrefix + o.ID, Lines: o.lines(soldUnits), BuyerID: o.BuyerID, Reference: o.Reference}
-			if r.hasSafeReentry {
-				items[i].FirstID = o.FirstID
+			items[i] = api.ReenterOrder{
+				IdempotencyKey: keyPrefix + o.ID, Lines: o.lines(soldUnits), BuyerID: o.BuyerID, Reference: o.Reference, FirstID: o.FirstID,
 			}
 		}
 		err := route.sendAll(ctx, r.cluster, items, func(i int, result *itemResult) {

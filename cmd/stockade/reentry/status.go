@@ -15,7 +15,7 @@ import (
 // markIncomplete keeps sales stopped during the run, and afterward if the run is interrupted or has a gap.
 func (r *run) markIncomplete(ctx context.Context) error {
 	changesStatus := r.HasGap() || r.ReachesPastBackup && !r.awaitsReentry
-	if !r.hasSafeReentry || !changesStatus {
+	if !changesStatus {
 		return nil
 	}
 	r.awaitsReentry = true

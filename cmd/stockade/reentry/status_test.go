@@ -7,7 +7,6 @@ import (
 
 	"stockade/cmd/stockade/reentry/missing"
 	"stockade/raftfsm"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
 
@@ -30,7 +29,6 @@ func TestOnlyCompleteRunLetsSalesResume(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c.changes.Backup = raftfsm.BackupHeader{BackupID: 1, TakenAt: time.Now(), Shards: make([]raftfsm.ShardBackupInfo, 1)}
 			cluster := newFakeCluster(&c.changes.Backup, map[string]int64{"tee": 1})
-			cluster.status.Format = int(format.SafeReentry)
 			cluster.status.SalesStopped.AwaitsReentry = !c.before
 			if c.isInterrupted {
 				cluster.respondFirst(stockRoute.path, &api.Problem{Status: http.StatusForbidden, Kind: api.KindInvalid})
@@ -54,7 +52,6 @@ func TestOnlyCompleteRunLetsSalesResume(t *testing.T) {
 func TestListDoesNotCloseGap(t *testing.T) {
 	backup := raftfsm.BackupHeader{BackupID: 1, TakenAt: time.Now(), Shards: make([]raftfsm.ShardBackupInfo, 1)}
 	cluster := newFakeCluster(&backup, map[string]int64{"tee": 1})
-	cluster.status.Format = int(format.SafeReentry)
 	cluster.status.SalesStopped.AwaitsReentry = true
 	list := missing.Changes{ReachesPastBackup: true}
 	files := missing.Changes{ReachesPastBackup: true, CanShowGap: true}
