@@ -98,4 +98,10 @@ func (*SealKey) RequiredRules() RulesVersion { return Rules6 }
 type PauseChange struct {
 	Version uint64 `json:"Version"` // The public version that the change created.
 	Job     uint64 `json:"Job"`     // The value of SetPaused.Job.
+
+	// PausedAt is the log time of a pause, or of the creation of a paused SKU, which has neither a version nor a job here. Both
+	// times are zero for a resume, and for a pause from before format 13.
+	PausedAt Millis `json:"PausedAt,omitzero"`
+	// ClosedSince is the time since which the SKU has sold nothing. It precedes PausedAt if all sales were already stopped.
+	ClosedSince Millis `json:"ClosedSince,omitzero"`
 }

@@ -262,8 +262,10 @@ type SetPaused struct {
 	Paused bool
 	// IfMatch is the public version that the SKU must have. Zero accepts any version.
 	IfMatch uint64
-	// Job identifies the bulk job that makes the change, or is zero. It requires IfMatch.
+	// Job identifies the bulk job or the stop of all sales that makes the change, or is zero. Before format 13, it requires IfMatch.
 	Job uint64
+	// StoppedSince is the start of the stop of all sales during which a pause is sent, or zero. It requires Paused.
+	StoppedSince Millis
 
 	Key            Key // Zero if the request has no idempotency key. Fingerprint and KeyTime are then ignored.
 	Fingerprint    Fingerprint

@@ -291,18 +291,30 @@ func (c *SetPaused) codeFields(x *coder) {
 	x.sku(&c.SKU)
 	hasKey := c.Key != Key{}
 	isPlanned := c.PlannedVersion != 0
-	x.boolFlags(&c.Paused, &hasKey, &isPlanned)
+	hasJobAlone := c.hasJobAlone()
+	continuesStop := c.StoppedSince != 0
+	x.boolFlags(&c.Paused, &hasKey, &isPlanned, &hasJobAlone, &continuesStop)
 	if hasKey {
 		x.keyWithTime(&c.Key, &c.Fingerprint, &c.KeyTime)
 	}
 	if isPlanned {
 		codeNumber(x, &c.PlannedVersion, 1, 1<<64-1)
 	}
-	if x.hasTrailingPart(c.IfMatch != 0) {
+	if continuesStop {
+		codeNumber(x, &c.StoppedSince, 1, MaxLogTime)
+		x.check(c.Paused, "start of a stop set on a resume")
+	}
+	if hasJobAlone {
+		x.fixedUint64(&c.Job)
+		x.check(c.Job != 0, "empty part")
+	} else if x.hasTrailingPart(c.IfMatch != 0) {
 		codeNumber(x, &c.IfMatch, 1, 1<<64-1)
 		x.fixedUint64(&c.Job)
 	}
 }
+
+// hasJobAlone reports whether the command has a job without IfMatch, which format 12 cannot express.
+func (c *SetPaused) hasJobAlone() bool { return c.Job != 0 && c.IfMatch == 0 }
 
 func (c *Restock) codeFields(x *coder) {
 	x.keyAndFingerprint(&c.Key, &c.Fingerprint)

@@ -246,7 +246,7 @@ type Result struct {
 	// Stock is the SKU's stock after an InventoryCount, according to its anchor.
 	Stock SKUStock
 	// Scalar is a number whose meaning depends on the command. The meanings share one field of the stored encoding. Read
-	// it with TransferSeq, EraseParts, KeyUsedAt, RemainingEntries, Turn or FirstID.
+	// it with TransferSeq, EraseParts, KeyUsedAt, RemainingEntries, HasPaused, Turn or FirstID.
 	Scalar uint64
 }
 
@@ -261,6 +261,9 @@ func (r *Result) KeyUsedAt() Millis { return Millis(r.Scalar) }
 
 // RemainingEntries returns the number of waitlist entries that a ClearWaitlist has yet to cancel.
 func (r *Result) RemainingEntries() uint64 { return r.Scalar }
+
+// HasPaused reports whether a SetPaused has paused a SKU that was not paused yet. It is always false before format 13.
+func (r *Result) HasPaused() bool { return r.Scalar != 0 }
 
 // Turn returns the buyer's turn in the draw of SKU, if the command was rejected with CodeSaleNotOpen because that turn had
 // not come. Otherwise it returns zero.

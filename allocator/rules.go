@@ -83,6 +83,9 @@ func (c *PutSKU) RequiredRules() RulesVersion {
 
 // RequiredRules implements VersionedCommand.
 func (c *SetPaused) RequiredRules() RulesVersion {
+	if c.hasJobAlone() || c.StoppedSince != 0 {
+		return Rules13
+	}
 	return max(rules6If(c.IfMatch != 0), rules12If(c.Key != Key{} || c.PlannedVersion != 0))
 }
 

@@ -202,6 +202,7 @@ func TestEntryFixtures(t *testing.T) {
 			SKU: "tee-red-m", Buyer: allocator.BuyerHash{1}, Reset: true, LimitGroup: tees, Key: testKey(18), Fingerprint: 1, KeyTime: stamp,
 		}).AppendTo(nil),
 		(&allocator.ReenterOrder{Key: testKey(19), Lines: cartLines(1), FirstID: allocator.ReservationID{Shard: 1, Seq: 7}}).AppendTo(nil),
+		(&allocator.SetPaused{SKU: "tee-red-m", Paused: true, Job: 7, StoppedSince: stamp}).AppendTo(nil),
 	}
 	formattest.ForEachVersionFixture(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all
@@ -218,6 +219,8 @@ func TestEntryFixtures(t *testing.T) {
 			commands = all[:26]
 		case written < format.Version12:
 			commands = all[:27]
+		case written < format.RecordedPauses:
+			commands = all[:32]
 		}
 		got, decoded := decodeAll(t, b)
 		if got != stamp || len(decoded) != len(commands) {

@@ -46,7 +46,7 @@ func (r *skuOps) PauseLastSetByJob(anchor *allocator.BucketReport, job string) b
 }
 
 // jobFingerprint returns the value of SetPaused.Job for a bulk job.
-func (r *skuOps) jobFingerprint(job string) uint64 {
+func (r *core) jobFingerprint(job string) uint64 {
 	return uint64(r.hasher.fingerprint(newCanonicalBody(domainBulkJob).text(job)))
 }
 

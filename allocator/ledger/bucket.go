@@ -430,7 +430,7 @@ func (s *State) checkAndClearTouched() error {
 // estimateMemory returns the approximate number of bytes that the buckets and their tables use.
 func (s *stock) estimateMemory() int64 {
 	const (
-		bucketSize      = 608
+		bucketSize      = 624
 		flowSize        = 40
 		sliceSize       = 24
 		movementLogSize = 32

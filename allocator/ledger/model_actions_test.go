@@ -521,7 +521,12 @@ func (w *modelCluster) drawPlannedVersion(sku allocator.SKU) uint64 {
 func (w *modelCluster) pause() {
 	sku := w.drawSKU()
 	c := &allocator.SetPaused{SKU: sku, Paused: w.pick(4, "paused") == 3, PlannedVersion: w.drawPlannedVersion(sku)}
-	if w.shards[w.anchor(sku)].model.usesRules12() && w.pick(2, "keyed") > 0 {
+	m := w.shards[w.anchor(sku)].model
+	if c.Paused && m.usesRules13() {
+		c.Job = uint64(w.pick(3, "job"))
+		c.StoppedSince = []allocator.Millis{0, 1, m.now + 1}[w.pick(3, "stop")]
+	}
+	if m.usesRules12() && w.pick(2, "keyed") > 0 {
 		c.Key = w.newKey()
 		w.keyedCommands = append(w.keyedCommands, c)
 	}

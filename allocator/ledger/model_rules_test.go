@@ -21,6 +21,8 @@ func (m *model) usesRules7() bool { return m.rules >= allocator.Rules7 }
 
 func (m *model) usesRules12() bool { return m.rules >= allocator.Rules12 }
 
+func (m *model) usesRules13() bool { return m.rules >= allocator.Rules13 }
+
 // raiseRulesFor switches to the rules that a command needs.
 func (m *model) raiseRulesFor(cmd allocator.Command) {
 	if requiresFormat5(cmd) {

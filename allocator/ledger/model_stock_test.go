@@ -68,6 +68,9 @@ func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 		p.Incarnation = max(m.now, m.maxDeletedIncarnation+1)
 	}
 	b := m.createBucket(c.SKU, p)
+	if c.Paused && m.usesRules13() {
+		b.LastPauseOrResume = allocator.PauseChange{PausedAt: m.now, ClosedSince: m.now}
+	}
 	if p.Incarnation != 0 {
 		m.broadcastPolicy(c.SKU)
 	}
@@ -178,15 +181,25 @@ func (m *model) setPaused(c *allocator.SetPaused) allocator.Result {
 	if b == nil {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
 	}
-	if b.Policy.Paused != c.Paused {
-		b.Policy.Paused = c.Paused
-		b.Policy.Version++
-		if m.usesRules6() {
-			b.LastPauseOrResume = allocator.PauseChange{Version: b.Policy.PublicVersion()}
-		}
-		m.broadcastPolicy(c.SKU)
+	if b.Policy.Paused == c.Paused {
+		return b.result()
 	}
-	return b.result()
+	b.Policy.Paused = c.Paused
+	b.Policy.Version++
+	if m.usesRules6() {
+		b.LastPauseOrResume = allocator.PauseChange{Version: b.Policy.PublicVersion(), Job: c.Job}
+	}
+	m.broadcastPolicy(c.SKU)
+	result := b.result()
+	if c.Paused && m.usesRules13() {
+		b.LastPauseOrResume.PausedAt = m.now
+		b.LastPauseOrResume.ClosedSince = m.now
+		if c.StoppedSince != 0 && c.StoppedSince < m.now {
+			b.LastPauseOrResume.ClosedSince = c.StoppedSince
+		}
+		result.Scalar = 1
+	}
+	return result
 }
 
 // alertLevelFor returns 0 if a SKU has enough units, 1 if it is low, and 2 if it is sold out. The model also uses 3

@@ -61,6 +61,10 @@ import "stockade/allocator"
 //     version (sku.go).
 //   - A shipment by time emits an event (ship.go).
 
+// The rules of format 13 differ from those of format 12 as follows:
+//
+//   - A pause stores its time, and since when the SKU has sold nothing. Its result says whether it has paused the SKU (sku.go).
+
 // Rules returns the version of the rules by which the shard applies commands.
 func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }
 
@@ -78,6 +82,9 @@ func (s *persistentState) usesRules10() bool { return s.rules >= allocator.Rules
 
 // usesRules12 reports whether the rules of format 12 are in effect. Every rule that differs from format 10 must check it.
 func (s *persistentState) usesRules12() bool { return s.rules >= allocator.Rules12 }
+
+// usesRules13 reports whether the rules of format 13 are in effect. Every rule that differs from format 12 must check it.
+func (s *persistentState) usesRules13() bool { return s.rules >= allocator.Rules13 }
 
 // raiseRulesFor raises the rules version to the one that a command requires. Each version includes the earlier ones.
 func (s *State) raiseRulesFor(c allocator.Command) {

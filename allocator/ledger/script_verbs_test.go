@@ -159,8 +159,11 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 			Quantity: allocator.Quantity(a.number("n")), BackAt: allocator.Millis(a.number("back_at")), KeyTime: allocator.Millis(a.number("keytime")),
 		}
 	},
-	"pause": func(sc *script, a *arguments) allocator.Command {
-		return &allocator.SetPaused{SKU: allocator.SKU(a.bare[0]), Paused: true, IfMatch: uint64(a.number("match")), Job: uint64(a.number("job"))}
+	"pause": func(sc *script, a *arguments) allocator.Command { // SKU match= job= stopped=
+		return &allocator.SetPaused{
+			SKU: allocator.SKU(a.bare[0]), Paused: true, IfMatch: uint64(a.number("match")), Job: uint64(a.number("job")),
+			StoppedSince: allocator.Millis(a.number("stopped")),
+		}
 	},
 	"resume": func(sc *script, a *arguments) allocator.Command { // SKU key= body= planned=
 		return &allocator.SetPaused{
@@ -323,7 +326,7 @@ func printResult(r *allocator.Result) string {
 	add(r.CreatedSKU, "created")
 	add(r.PolicyVersion != 0, "version=%d", r.PublicVersion())
 	add(r.UnitCount != 0, "granted=%d", r.UnitCount)
-	add(r.Scalar != 0 && r.Turn() == 0, "through=%d", r.Scalar)
+	add(r.Scalar != 0 && r.Turn() == 0 && r.PolicyVersion == 0, "through=%d", r.Scalar)
 	add(r.Turn() != 0, "turn=%d", r.Turn())
 	add(r.Stock != allocator.SKUStock{}, "%s", printStock(r.Stock))
 	add(r.SKU != "", "sku=%s", r.SKU)
@@ -404,7 +407,10 @@ func (sc *script) bucket(a *arguments) string {
 		text += " paused"
 	}
 	if a.flag("last_pause") {
-		text += fmt.Sprintf(" last_pause=%+v", r.LastPauseOrResume)
+		text += fmt.Sprintf(" last_pause={Version:%d Job:%d}", r.LastPauseOrResume.Version, r.LastPauseOrResume.Job)
+	}
+	if a.flag("pause_times") {
+		text += fmt.Sprintf(" paused_at=%d closed_since=%d", r.LastPauseOrResume.PausedAt, r.LastPauseOrResume.ClosedSince)
 	}
 	for _, f := range r.Flows {
 		text += fmt.Sprintf(" shard%d:sent=%d,received=%d", f.Peer, f.Sent, f.Received)

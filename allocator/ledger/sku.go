@@ -124,6 +124,9 @@ func (s *State) createSKU(cmd *allocator.PutSKU) {
 	if policy.Incarnation != 0 { // Other shards may still have an earlier incarnation of the SKU.
 		s.publishPolicy(bucketNo, policy)
 	}
+	if cmd.Paused && s.usesRules13() {
+		s.recordPauseTimes(bucketNo, 0)
+	}
 	s.stock.deposit(bucketNo, deposit)
 	if cmd.OnHand < 0 {
 		s.changeOnHandAllowingShortfall(bucketNo, cmd.OnHand)
@@ -210,8 +213,23 @@ func (s *State) setPaused(cmd *allocator.SetPaused) {
 	if s.usesRules6() {
 		s.stock.edit(bucketNo).lastPauseOrResume = allocator.PauseChange{Version: policy.PublicVersion(), Job: cmd.Job}
 	}
+	if cmd.Paused && s.usesRules13() {
+		s.recordPauseTimes(bucketNo, cmd.StoppedSince)
+		s.result.Scalar = 1 // See allocator.Result.HasPaused.
+	}
 	s.publishPolicyAndSetResult(bucketNo, policy)
 	s.emitSKUEvent(allocator.EventSKUChanged, bucketNo, 0, "")
+}
+
+// recordPauseTimes stores the times of a pause that begins now. stoppedSince is the start of a stop of all sales, or zero. It
+// comes from another clock, so it can be later than the log time.
+func (s *State) recordPauseTimes(bucketNo uint32, stoppedSince allocator.Millis) {
+	pause := &s.stock.edit(bucketNo).lastPauseOrResume
+	pause.PausedAt = s.clock.now
+	pause.ClosedSince = s.clock.now
+	if stoppedSince != 0 {
+		pause.ClosedSince = min(stoppedSince, s.clock.now)
+	}
 }
 
 // anyOutboxFull reports whether the outbox to any active shard is full, so that a policy cannot be sent to all of

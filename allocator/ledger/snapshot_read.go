@@ -179,7 +179,8 @@ func (r snapshotReader) readBucket(b *bucket) {
 	}
 	if r.Version > 4 {
 		b.policy.InternalChanges = r.U64AtMost(b.policy.Version, "internal policy changes")
-		b.lastPauseOrResume = allocator.PauseChange{Version: r.U64AtMost(b.policy.Version, "pause version"), Job: r.U64()}
+		b.lastPauseOrResume.Version = r.U64AtMost(b.policy.Version, "pause version")
+		b.lastPauseOrResume.Job = r.U64()
 		b.lastUntimedCountAt = r.readTime("count arrival time")
 		b.countChain = r.U64()
 		b.previousTimedCountAt = r.readTime("previous count time")
@@ -202,7 +203,7 @@ func (r snapshotReader) readBucketV3Fields(b *bucket) {
 	b.policy.LowAt = r.readQuantity()
 	b.alertQuietUntil = allocator.Millis(r.U64())
 	b.reportedAlertLevel = stockAlertLevel(r.U8())
-	flags := r.Bits(3)
+	flags := r.Bits(4)
 	b.clientReportsShipments = flags&1 != 0
 	if flags&2 != 0 {
 		b.lastFutureCount = futureCount{statedAt: r.readTime("stated count time"), recordedAt: r.readTime("count time")}
@@ -211,6 +212,12 @@ func (r snapshotReader) readBucketV3Fields(b *bucket) {
 	if flags&4 != 0 {
 		b.emptiedByRemovalAt = r.readTime("removal time")
 		r.Check(b.emptiedByRemovalAt != 0, "bad bucket")
+	}
+	if flags&8 != 0 {
+		pause := &b.lastPauseOrResume
+		pause.PausedAt = r.readTime("pause time")
+		pause.ClosedSince = r.readTime("closing time")
+		r.Check(0 < pause.ClosedSince && pause.ClosedSince <= pause.PausedAt, "bad bucket")
 	}
 	validQuantities := min(b.policy.BackorderLimit, b.unitsPulledFromAnchor, b.policy.LowAt) >= 0
 	r.Check(validQuantities && b.reportedAlertLevel < numAlertLevels, "bad bucket")

@@ -113,12 +113,16 @@ func (v *View) writeStock(w *container.SnapshotWriter) {
 			)
 			w.Buf = append(w.Buf, byte(b.reportedAlertLevel))
 			hasFutureCount := b.lastFutureCount != futureCount{}
-			w.Bits(b.clientReportsShipments, hasFutureCount, b.emptiedByRemovalAt != 0)
+			hasPauseTimes := b.lastPauseOrResume.PausedAt != 0
+			w.Bits(b.clientReportsShipments, hasFutureCount, b.emptiedByRemovalAt != 0, hasPauseTimes)
 			if hasFutureCount {
 				w.Uint64s(uint64(b.lastFutureCount.statedAt), uint64(b.lastFutureCount.recordedAt))
 			}
 			if b.emptiedByRemovalAt != 0 {
 				w.Uint64s(uint64(b.emptiedByRemovalAt))
+			}
+			if hasPauseTimes {
+				w.Uint64s(uint64(b.lastPauseOrResume.PausedAt), uint64(b.lastPauseOrResume.ClosedSince))
 			}
 		}
 		if w.Version > 3 {
