@@ -105,7 +105,7 @@ func (c *dropCluster) runCrowd(ctx context.Context, flags ...string) (result cro
 		args = append(args, "--target", c.target)
 	}
 	out, err := c.command(ctx, args...)
-	if err != nil {
+	if err != nil && !strings.Contains(err.Error(), "the rehearsal's verdict is") { // A crowd above the capacity is not ready.
 		c.Error(err)
 	}
 	c.must(json.Unmarshal(out, &result))

@@ -75,8 +75,11 @@ func TestRehearsalOfDrop(t *testing.T) {
 	documented := strings.Fields("stockade bench crowd --rate 20000 --duration 60s --stock 1000 --client --draw 60s")
 	shortened := strings.Fields("--rate 300 --duration 3s --draw 2s --warmup 1s --capacity-duration 200ms --stock 300 --quiet")
 	r := runCLI(t, slices.Concat(documented[1:], shortened, []string{"--ops-url", "http://" + addrs.Ops})...)
-	r.ExpectCodeAndStderr(t, exitOK)
-	// The verdict itself depends on the speed of the machine.
+	if strings.Contains(r.Stdout, "Ready: ") { // The verdict depends on the speed of the machine.
+		r.ExpectCodeAndStderr(t, exitOK)
+	} else {
+		r.ExpectCodeAndStderr(t, exitError, "the rehearsal's verdict is")
+	}
 	expectInOrder(t, r.Stdout, "schedule: ", "useful responses per second: [1-9]", "capacity: ", "reads of a turn +[1-9]", "winners' confirmations",
 		" of 300 units", " 0 oversold", "cleanup: canceled [1-9].* returned [1-9]", "What to try next")
 	var skus api.SKUPage

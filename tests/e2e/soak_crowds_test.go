@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -108,7 +109,8 @@ func (c *soakCrowds) runBench(t *testing.T, flags ...string) (result bench.Resul
 		"--certs", filepath.Dir(c.cluster.caFile), "--token", c.cluster.staffToken,
 	}
 	out := proctest.RunCommand(t, append(args, flags...)...)
-	if out.ExitCode != clitest.ExitOK {
+	failedOnlyVerdict := strings.Contains(out.Stderr, "the rehearsal's verdict is") // A crowd above the capacity is not ready.
+	if out.ExitCode != clitest.ExitOK && !failedOnlyVerdict {
 		return result, fmt.Errorf("stockade bench exited with code %d: %s", out.ExitCode, out.Stderr)
 	}
 	if err := json.Unmarshal([]byte(out.Stdout), &result); err != nil {
