@@ -266,6 +266,7 @@ func TestInvalidMovementTimes(t *testing.T) {
 	for _, query := range []string{
 		"existing=count&booked=now&happened_at=" + h.moment(),
 		"delivery=DN-1&happened_at=" + future,
+		"existing=count&counted_at=" + future,
 		"existing=count&booked=now&recount_shipped=" + future,
 		"opens_at=1900-01-01T00:00:00Z",
 		"delivery=DN-1&happened_at=1900-01-01T00:00:00Z",
