@@ -73,7 +73,7 @@ func commandRows(t *testing.T) map[string]commandRow {
 		"cluster replace":             changing("a"),
 		"cluster resume-sales":        changing(""),
 		"cluster set":                 {args: words("returns-for 90d"), changesCluster: true, promptArgs: words("returns-for 1d")},
-		"cluster split":               changing(""),
+		"cluster split":               changing("--to 2"),
 		"cluster status":              {},
 		"cluster stop-sales":          changing(""),
 		"cluster undrain":             changing("a"),

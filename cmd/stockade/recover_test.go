@@ -39,7 +39,7 @@ func TestRecoverWritesLists(t *testing.T) {
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+id+"/confirm", "", nil)
 	}
 	restock("late")
-	runCLI(t, "cluster", "split", "--yes").ExpectCodeAndStderr(t, exitOK)
+	runCLI(t, "cluster", "split", "--to", "2", "--yes").ExpectCodeAndStderr(t, exitOK)
 	r.stop(t, exitOK)
 	node := filepath.Join(dir, "n1")
 	datadirtest.RemoveReplica(t, node, 1)

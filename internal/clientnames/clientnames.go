@@ -44,7 +44,7 @@ var goMethods = map[string][]string{
 	"exchange":              {"Client.Exchange"},
 	"ship":                  {"Client.Ship", "Client.ShipAs"},
 	"cancel_shipment":       {"Client.CancelShipment"},
-	"return":                {"Client.Return", "Client.ReturnFrom", "Client.ReturnAs"},
+	"return":                {"Client.Return", "Client.ReturnAs"},
 	"join_waitlist":         {"Client.JoinWaitlist"},
 	"availability":          {"Client.Availability", "Client.AvailabilityFor", "Client.StrongAvailability"},
 	"admission":             {"Client.Admission"},

@@ -192,8 +192,8 @@ type Fault struct {
 
 // SplitRequest activates further shards of a cluster that has one active shard.
 type SplitRequest struct {
-	// To is the number of active shards after the split, at least 2. The default is all shards.
-	To int64 `json:"to,omitzero"`
+	// To is the number of active shards after the split, at least 2.
+	To int64 `json:"to"`
 }
 
 // ReturnsForRequest sets the return window, which is how long sold units can be returned.

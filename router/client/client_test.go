@@ -319,7 +319,9 @@ func TestActions(t *testing.T) {
 			func() (*api.Reservation, error) { return c.Confirm(ctx, "r-1", line) },
 			func() (*api.Reservation, error) { return c.Cancel(ctx, "r-1") },
 			func() (*api.Reservation, error) { return c.Extend(ctx, "r-1", time.Minute) },
-			func() (*api.Reservation, error) { return c.ReturnFrom(ctx, "back", "r-1", "ann", line) },
+			func() (*api.Reservation, error) {
+				return c.ReturnAs(ctx, "back", "r-1", api.ReturnRequest{Lines: []api.Line{line}, BuyerID: "ann"})
+			},
 			func() (*api.Reservation, error) { return c.ConfirmRevision(ctx, "r-1", 2) },
 			func() (*api.Reservation, error) {
 				return c.ShipAs(ctx, "out", "r-1", api.ShipRequest{HappenedAt: 1000})

@@ -30,7 +30,6 @@ func TestNothingIsNotSentAsEverything(t *testing.T) {
 		expectAdvice("len(lines)")(c.Return(ctx, "", "r-1", empty...))
 		expectAdvice("len(lines)")(c.CancelShipment(ctx, "", "r-1", api.CancelShipmentRequest{Lines: empty}))
 		expectAdvice("call Cancel")(c.Change(ctx, "", "r-1", 1, api.ChangeRequest{Lines: empty, TTLSeconds: 60}))
-		expectAdvice("ReturnAs")(c.ReturnFrom(ctx, "", "r-1", "unshipped"))
 		if _, err := (&Stock{c}).ResumeVersion(ctx, "", "mug", 0); KindOf(err) != api.KindInvalid {
 			t.Errorf("ResumeVersion with version 0 returned %v, want an error of the kind invalid", err)
 		}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -37,6 +38,9 @@ func findingsOf(objections []api.Objection, notes ...string) (f findings) {
 	return f
 }
 
+// allowOrNone returns the value of the parameter allow, which cannot be empty.
+func allowOrNone(codes string) string { return cmp.Or(codes, api.AllowNone) }
+
 // changePath is one way to make a change. Both functions get the value of the parameter allow.
 type changePath struct {
 	accepts func(c skuChange) bool
@@ -63,7 +67,7 @@ func (c skuChange) bulkBody() string {
 
 func checkPath(h *harness, c skuChange, allow string) findings {
 	var check api.OpeningCheck
-	h.do("POST", "/v1/bulk/check?allow="+allow, c.bulkBody()).wantStatus(http.StatusOK).decode(&check)
+	h.do("POST", "/v1/bulk/check?allow="+allowOrNone(allow), c.bulkBody()).wantStatus(http.StatusOK).decode(&check)
 	return findingsOf(check.Objections, check.Warning, check.OldWaitlist, check.Divergence)
 }
 
@@ -86,7 +90,7 @@ func importPath(query string) func(*harness, skuChange, string) findings {
 		row := map[string]any{"sku": "tee"}
 		maps.Copy(row, c.rules)
 		var result api.ImportResult
-		h.do("POST", "/v1/skus/import?existing=policy&allow="+allow+query, jsonText(row)+"\n").wantStatus(http.StatusOK).decode(&result)
+		h.do("POST", "/v1/skus/import?existing=policy&allow="+allowOrNone(allow)+query, jsonText(row)+"\n").wantStatus(http.StatusOK).decode(&result)
 		if result.Problem != nil {
 			return findingsOf(result.Problem.Objections)
 		}
@@ -109,11 +113,11 @@ var changePaths = map[string]changePath{
 		apply: func(h *harness, c skuChange, allow string) findings {
 			switch c.action {
 			case "resume":
-				return findingsOfResponse(h, h.do("POST", "/v1/skus/tee/resume?allow="+allow, "", jobKey))
+				return findingsOfResponse(h, h.do("POST", "/v1/skus/tee/resume?allow="+allowOrNone(allow), "", jobKey))
 			case "delete":
-				return findingsOfResponse(h, h.do("DELETE", "/v1/skus/tee?allow="+allow, ""))
+				return findingsOfResponse(h, h.do("DELETE", "/v1/skus/tee?allow="+allowOrNone(allow), ""))
 			}
-			return findingsOfResponse(h, h.do("PATCH", "/v1/skus/tee?allow="+allow, jsonText(c.rules), jobKey))
+			return findingsOfResponse(h, h.do("PATCH", "/v1/skus/tee?allow="+allowOrNone(allow), jsonText(c.rules), jobKey))
 		},
 	},
 	"PUT": {
@@ -125,26 +129,26 @@ var changePaths = map[string]changePath{
 			var policy map[string]any
 			_ = json.Unmarshal([]byte(jsonText(current.Policy)), &policy)
 			maps.Copy(policy, c.rules)
-			return findingsOfResponse(h, h.do("PUT", "/v1/skus/tee?allow="+allow, jsonText(policy), jobKey))
+			return findingsOfResponse(h, h.do("PUT", "/v1/skus/tee?allow="+allowOrNone(allow), jsonText(policy), jobKey))
 		},
 	},
 	"bulk change": {
 		accepts: func(skuChange) bool { return true },
 		preview: func(h *harness, c skuChange, allow string) findings {
-			return findingsOfResponse(h, h.do("POST", "/v1/bulk?dry_run=1&allow="+allow, c.bulkBody()))
+			return findingsOfResponse(h, h.do("POST", "/v1/bulk?dry_run=1&allow="+allowOrNone(allow), c.bulkBody()))
 		},
 		apply: func(h *harness, c skuChange, allow string) findings {
-			return findingsOfResponse(h, h.do("POST", "/v1/bulk?allow="+allow, c.bulkBody(), jobKey))
+			return findingsOfResponse(h, h.do("POST", "/v1/bulk?allow="+allowOrNone(allow), c.bulkBody(), jobKey))
 		},
 	},
 	"import": {accepts: hasRules, preview: importPath("&dry_run=1"), apply: importPath("")},
 	"undo of the pause": {
 		accepts: func(c skuChange) bool { return c.action == "resume" },
 		preview: func(h *harness, _ skuChange, allow string) findings {
-			return findingsOfResponse(h, h.do("POST", "/v1/bulk/undo?dry_run=1&allow="+allow, `{"id":"pause"}`))
+			return findingsOfResponse(h, h.do("POST", "/v1/bulk/undo?dry_run=1&allow="+allowOrNone(allow), `{"id":"pause"}`))
 		},
 		apply: func(h *harness, _ skuChange, allow string) findings {
-			return findingsOfResponse(h, h.do("POST", "/v1/bulk/undo?allow="+allow, `{"id":"pause"}`))
+			return findingsOfResponse(h, h.do("POST", "/v1/bulk/undo?allow="+allowOrNone(allow), `{"id":"pause"}`))
 		},
 	},
 }
@@ -427,7 +431,7 @@ func TestResumingAllSalesPausesInterruptedDraws(t *testing.T) {
 			t.Errorf("a rejected resume has paused %s, want no change", paused)
 		}
 		var sales api.Sales
-		h.do("POST", "/v1/cluster/resume-sales?allow="+allow, "").wantStatus(http.StatusOK).decode(&sales)
+		h.do("POST", "/v1/cluster/resume-sales?allow="+allowOrNone(allow), "").wantStatus(http.StatusOK).decode(&sales)
 		if paused := h.listSKUNames("filter=paused"); sales.Stopped || !slices.Equal(sales.PausedSKUs, want) || paused != strings.Join(want, " ") {
 			t.Errorf("with allow=%s, the resume returned %+v and paused %q, want %v", allow, sales, paused, want)
 		}
@@ -516,7 +520,7 @@ func TestOutageFailsOnlyChangesThatMayMeetAnObjection(t *testing.T) {
 			h := newDrawHarness(t)
 			h.shards.SetDown(h.shards.Leader(allocator.AnchorShard("shoe-41", shardCount)), true)
 			allow, action, _ := strings.Cut(request, " ")
-			h.do("POST", "/v1/bulk?allow="+allow, `{"skus":["mug","shoe-41"],`+action+`}`).wantStatus(want)
+			h.do("POST", "/v1/bulk?allow="+allowOrNone(allow), `{"skus":["mug","shoe-41"],`+action+`}`).wantStatus(want)
 		})
 	}
 }

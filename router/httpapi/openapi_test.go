@@ -590,7 +590,7 @@ var validRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/cluster/nodes/n1/replace", ""},
 	{"DELETE", "/v1/cluster/nodes/n1", ""},
 	{"POST", "/v1/cluster/shards/1/handoff?to=n1", ""},
-	{"POST", "/v1/cluster/split", ""},
+	{"POST", "/v1/cluster/split", `{"to":2}`},
 	{"PUT", "/v1/cluster/returns-for", `{"seconds":86400}`},
 	{"POST", "/v1/cluster/upgrade", ""},
 	{"PUT", "/v1/cluster/upgrade/deadline", `{"way_back_until":"2026-01-01T00:00:00Z"}`},

@@ -32,7 +32,6 @@ var goParameters = map[string][]string{
 	"Client.Change":          {"key", "id", "if_match", "request"},
 	"Client.Exchange":        {"key", "id", "request"},
 	"Client.Return":          {"key", "id", "lines"},
-	"Client.ReturnFrom":      {"key", "id", "buyer_id", "lines"},
 	"Client.ReturnAs":        {"key", "id", "request"},
 	"Client.Ship":            {"key", "id", "lines"},
 	"Client.ShipAs":          {"key", "id", "request"},

@@ -368,6 +368,8 @@ func (c *sweptCall) isSameRequest(got, want map[string]any) bool {
 			want[name] = fmt.Sprintf(`"%s"`, strings.Trim(fmt.Sprint(value), `"`))
 		case place == "header":
 			want[name] = strings.TrimSpace(fmt.Sprint(value))
+		case place == "query" && c.language == "php" && value == false:
+			want[name] = "0"
 		case place != "":
 			want[name] = fmt.Sprint(value)
 		}

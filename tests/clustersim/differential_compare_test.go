@@ -154,6 +154,7 @@ func (c *comparison) runStep(step scriptStep) {
 
 // split activates all shards of the second cluster.
 func (c *comparison) split(call scriptCall) {
+	call.body = fmt.Sprintf(`{"to":%d}`, defaultShards)
 	if response := c.several.send(call); !response.succeeded() {
 		c.several.t.Fatalf("activate all shards: %v", response)
 	}

@@ -43,7 +43,7 @@ func TestMembersUnderLoad(t *testing.T) {
 	m := &membershipLoad{openLoop: newOpenLoop(t, all[:3], all[:3]), t: t}
 	m.runPhase("nothing changes", func() { time.Sleep(failoverWindow) })
 	m.runPhase("one shard becomes six", func() {
-		if r := proctest.RunCommand(t, "cluster", "split", "--yes"); r.ExitCode != clitest.ExitOK {
+		if r := proctest.RunCommand(t, "cluster", "split", "--to", "6", "--yes"); r.ExitCode != clitest.ExitOK {
 			t.Fatal(r.Stderr)
 		}
 		time.Sleep(failoverWindow)

@@ -266,7 +266,7 @@ func (c *openAPIChecker) checkBackupAndRestore() {
 	c.node = proctest.StartDev(c.t, "--nodes", "1", "--shards", shards, "--seed", "none")
 	c.expect(400, "invalid-request", "POST /v1/cluster/split", "", `{"to":0}`)
 	c.expect(202, "", "POST /v1/cluster/split", "", `{"to":2}`)
-	c.expect(409, "cluster-change-refused", "POST /v1/cluster/split", "", "")
+	c.expect(409, "cluster-change-refused", "POST /v1/cluster/split", "", `{"to":3}`)
 	c.expect(200, "", restore, "", content)
 }
 
@@ -722,8 +722,8 @@ func (c *openAPIChecker) checkMembershipChanges() {
 	c.expect(202, "", "POST "+node+"/undrain", "n3", "")
 	c.expect(202, "", handoff, "0", "")
 	c.expect(404, "node-not-found", handoff, "99", "")
-	c.expect(409, "cluster-change-refused", "POST /v1/cluster/split", "", "") // All six shards are already active.
-	c.expect(400, "invalid-request", "POST /v1/cluster/split?x=1", "", "")
+	c.expect(409, "cluster-change-refused", "POST /v1/cluster/split", "", `{"to":2}`) // All six shards are already active.
+	c.expect(400, "invalid-request", "POST /v1/cluster/split?x=1", "", `{"to":2}`)
 	c.expect(200, "", "PUT /v1/cluster/returns-for", "", `{"seconds":7000000}`, "Idempotency-Key: window")
 	c.expect(200, "", "PUT /v1/cluster/returns-for", "", `{"seconds":7776000}`)
 	c.expect(409, "cluster-change-refused", "PUT /v1/cluster/returns-for", "", `{"seconds":7000000}`, "Idempotency-Key: window")

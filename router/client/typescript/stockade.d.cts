@@ -2003,11 +2003,7 @@ export interface AdmissionRequest {
   sku: string
 }
 
-export interface CreatePurchaseTokenRequest extends CreatePurchaseTokenArguments {
-  sku: string
-}
-
-export interface CreatePurchaseTokenArguments {
+export interface CreatePurchaseTokenRequest {
   /** The SKU that the token can reserve. */
   sku?: string | undefined
   /**
@@ -2479,7 +2475,7 @@ export interface ChangeSkusRequest {
    * effects on the stock, without changing anything. For `delete` and `sold_before`, `reasons` reports the SKUs that
    * would be rejected.
    */
-  dry_run?: '' | '0' | '1' | 'false' | 'true' | undefined
+  dry_run?: '0' | '1' | 'false' | 'true' | undefined
   /** Selects SKUs by name, up to 100,000. */
   skus?: string[] | undefined
   /** Selects SKUs whose names start with this prefix. */
@@ -2524,7 +2520,7 @@ export interface ChangeSkusRequest {
    */
   key?: string | undefined
   /** Set to `1` to get the rejected SKUs, each with its reason, in `rejected`. */
-  list_rejected?: '' | '0' | '1' | 'false' | 'true' | undefined
+  list_rejected?: '0' | '1' | 'false' | 'true' | undefined
   /**
    * Whether to accept a negative `delta` that exceeds the available stock of a SKU. The excess becomes a shortfall.
    * Requires `delta`. The default is `false`.
@@ -2559,9 +2555,9 @@ export interface UndoChangeRequest {
   /**
    * Set to `1` to see what the undo would do, including the units that it would put on sale, without changing anything.
    */
-  dry_run?: '' | '0' | '1' | 'false' | 'true' | undefined
+  dry_run?: '0' | '1' | 'false' | 'true' | undefined
   /** Set to `1` to get the rejected SKUs, each with its reason, in `rejected`. */
-  list_rejected?: '' | '0' | '1' | 'false' | 'true' | undefined
+  list_rejected?: '0' | '1' | 'false' | 'true' | undefined
   /**
    * The codes of the objections to override, separated by commas. An unknown code gets 400. The parameter does not
    * count toward the idempotency of a request, so you can repeat a rejected request with the same key.
@@ -3501,7 +3497,7 @@ export class Stockade {
    * **Idempotency.** This operation does not use an idempotency key. Every call creates a new token that is valid for
    * another reservation, so give each visitor only one token.
    */
-  createPurchaseToken(request: CreatePurchaseTokenArguments): Promise<PurchaseToken>
+  createPurchaseToken(request: CreatePurchaseTokenRequest): Promise<PurchaseToken>
 
   /**
    * Yields the same events as `watch`, and also checkpoints.

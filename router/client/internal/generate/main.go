@@ -74,7 +74,7 @@ func renderFiles(specPath, clientsDir string) (map[string][]byte, error) {
 func templateFuncs(api *spec, syntax typeSyntax) template.FuncMap {
 	return template.FuncMap{
 		"type":             func(s *schema) string { return api.formatType(syntax, s) },
-		"phpType":          api.phpNativeType,
+		"phpType":          api.phpParameterType,
 		"camel":            clientnames.CamelCase,
 		"pascal":           clientnames.PascalCase,
 		"pythonName":       clientnames.Python,

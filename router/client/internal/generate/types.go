@@ -160,6 +160,17 @@ func formatLiteralType(syntax typeSyntax, s *schema) string {
 	return strings.Join(literals, " | ") + nullSuffix
 }
 
+// phpParameterType returns the type declaration of an argument.
+func (api *spec) phpParameterType(f field) string {
+	switch {
+	case f.Required:
+		return api.phpNativeType(f.Schema)
+	case f.InQuery && slices.Contains(api.resolve(f.Schema).Enum, "true"):
+		return "bool|string|null" // For a string, PHP would convert false to an empty value, which a write rejects.
+	}
+	return "?" + api.phpNativeType(f.Schema)
+}
+
 // phpNativeType returns the type declaration that PHP checks at run time. It is less precise than the PHPDoc type.
 func (api *spec) phpNativeType(s *schema) string {
 	switch resolved := api.resolve(s); {

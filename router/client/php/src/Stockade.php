@@ -247,9 +247,9 @@ class Stockade extends Client
         ?string $key = null,
         ?string $preorders = null,
         ?string $sku = null,
-        ?string $ended = null,
+        bool|string|null $ended = null,
         ?string $spelling = null,
-        ?string $open = null,
+        bool|string|null $open = null,
     ): array {
         return $this->send('GET', '/v1/reservations', \get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
@@ -1626,9 +1626,9 @@ class Stockade extends Client
      * nothing. Use a new key for each new change. You also need a new key to apply a change again after you have undone
      * it.
      *
-     * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected, the
-     *     objections, whether waiting buyers would be admitted, and the effects on the stock, without changing
-     *     anything. For `delete` and `sold_before`, `reasons` reports the SKUs that would be rejected.
+     * @param '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected, the objections,
+     *     whether waiting buyers would be admitted, and the effects on the stock, without changing anything. For
+     *     `delete` and `sold_before`, `reasons` reports the SKUs that would be rejected.
      * @param list<string>|null $skus Selects SKUs by name, up to 100,000.
      * @param string|null $prefix Selects SKUs whose names start with this prefix.
      * @param string|null $search Selects SKUs that match all of these space-separated words, ignoring case. Each word
@@ -1651,7 +1651,7 @@ class Stockade extends Client
      * @param string|null $reference The reason for the change or the delivery number, up to 255 bytes.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
-     * @param '' | '0' | '1' | 'false' | 'true'|null $list_rejected Set to `1` to get the rejected SKUs, each with its
+     * @param '0' | '1' | 'false' | 'true'|null $list_rejected Set to `1` to get the rejected SKUs, each with its
      *     reason, in `rejected`.
      * @param bool|null $allow_negative Whether to accept a negative `delta` that exceeds the available stock of a SKU.
      *     The excess becomes a shortfall. Requires `delta`. The default is `false`.
@@ -1666,7 +1666,7 @@ class Stockade extends Client
      * @return BulkResult
      */
     public function changeSkus(
-        ?string $dry_run = null,
+        bool|string|null $dry_run = null,
         ?array $skus = null,
         ?string $prefix = null,
         ?string $search = null,
@@ -1680,7 +1680,7 @@ class Stockade extends Client
         ?string $sold_before = null,
         ?string $reference = null,
         ?string $key = null,
-        ?string $list_rejected = null,
+        bool|string|null $list_rejected = null,
         ?bool $allow_negative = null,
         ?bool $delete = null,
         ?string $happened_at = null,
@@ -1719,9 +1719,9 @@ class Stockade extends Client
      * @param string $id The ID of the bulk change or the import, from its response or from the audit log.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
-     * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see what the undo would do, including the
-     *     units that it would put on sale, without changing anything.
-     * @param '' | '0' | '1' | 'false' | 'true'|null $list_rejected Set to `1` to get the rejected SKUs, each with its
+     * @param '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see what the undo would do, including the units
+     *     that it would put on sale, without changing anything.
+     * @param '0' | '1' | 'false' | 'true'|null $list_rejected Set to `1` to get the rejected SKUs, each with its
      *     reason, in `rejected`.
      * @param string|null $allow The codes of the objections to override, separated by commas. An unknown code gets 400.
      *     The parameter does not count toward the idempotency of a request, so you can repeat a rejected request with
@@ -1731,8 +1731,8 @@ class Stockade extends Client
     public function undoChange(
         string $id,
         ?string $key = null,
-        ?string $dry_run = null,
-        ?string $list_rejected = null,
+        bool|string|null $dry_run = null,
+        bool|string|null $list_rejected = null,
         ?string $allow = null,
     ): array {
         $key = self::keyOrNewKey($key);
