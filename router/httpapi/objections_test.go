@@ -90,7 +90,8 @@ func importPath(query string) func(*harness, skuChange, string) findings {
 		row := map[string]any{"sku": "tee"}
 		maps.Copy(row, c.rules)
 		var result api.ImportResult
-		h.do("POST", "/v1/skus/import?existing=policy&allow="+allowOrNone(allow)+query, jsonText(row)+"\n").wantStatus(http.StatusOK).decode(&result)
+		target := "/v1/skus/import?existing=policy&allow=" + allowOrNone(allow) + query
+		h.do("POST", target, jsonText(row)+"\n").wantStatus(http.StatusOK).decode(&result)
 		if result.Problem != nil {
 			return findingsOf(result.Problem.Objections)
 		}
