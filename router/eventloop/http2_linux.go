@@ -30,6 +30,7 @@ func newHTTP2Server(template *http.Server, maxConns int) http2Server {
 			MaxHeaderValueCount: template.MaxHeaderValueCount,
 			HTTP2:               template.HTTP2,
 			ErrorLog:            template.ErrorLog,
+			ConnContext:         withHTTP2Conn,
 		},
 		queue: newConnQueue(maxConns),
 	}

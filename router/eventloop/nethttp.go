@@ -20,6 +20,7 @@ type netHTTPServer struct {
 
 func newNetHTTPServer(server *http.Server, cfg Config) *netHTTPServer {
 	s := &netHTTPServer{Server: server, cfg: cfg, drain: newDrain()}
+	server.ConnContext = withHTTP2Conn
 	rejectInvalidTargets(server)
 	announceIdleTimeout(server)
 	s.drain.manage(server)
@@ -32,7 +33,7 @@ func (s *netHTTPServer) Serve(l net.Listener) error {
 	if s.retirer != nil {
 		s.retirer.watchHandshakes(l)
 	}
-	return s.Server.Serve(l)
+	return s.Server.Serve(http2Listener{l})
 }
 
 // Shutdown implements Server.
@@ -42,13 +43,22 @@ func (s *netHTTPServer) Shutdown(ctx context.Context) error {
 }
 
 // closeAfterResponseIf wraps the handler of server, so that a response closes its connection if isLast reports true for
-// the request. With HTTP/2, net/http sends GOAWAY instead of the header, and completes the requests in progress.
+// the request. An HTTP/2 connection still serves all requests that its client has sent before it learns of the end.
 func closeAfterResponseIf(server *http.Server, isLast func(*http.Request) bool) {
 	handler := server.Handler
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if isLast(r) {
-			w.Header().Set("Connection", "close")
+			announceEnd(w, r)
 		}
 		handler.ServeHTTP(w, r)
 	})
+}
+
+// announceEnd makes the response to a request ask the client to stop using the connection.
+func announceEnd(w http.ResponseWriter, r *http.Request) {
+	if c := http2ConnOf(r); c != nil {
+		c.announceEnd()
+		return
+	}
+	w.Header().Set("Connection", "close")
 }

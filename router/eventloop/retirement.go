@@ -1,8 +1,10 @@
 package eventloop
 
 import (
+	"context"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -69,13 +71,28 @@ func (r *retirer) tryTakeTurn(now time.Time) bool {
 	return r.handshakes == nil || !r.handshakes.HasWaitingHandshakes()
 }
 
+// manage retires the connections of a server that does not share them with a loop.
+func (r *retirer) manage(server *http.Server) {
+	connContext := server.ConnContext
+	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		var mu sync.Mutex // The requests of an HTTP/2 connection are concurrent.
+		var usage connUsage
+		return context.WithValue(connContext(ctx, c), lastRequestKey{}, func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			return r.countRequest(&usage, time.Now())
+		})
+	}
+	announceRetirement(server)
+}
+
 // lastRequestKey is the context key of a function that reports whether a request is the last one of its connection.
 type lastRequestKey struct{}
 
-// announceRetirement wraps the handler of server, so that the last response of an HTTP/1 connection closes it.
+// announceRetirement wraps the handler of server, so that the last response of a connection announces its end.
 func announceRetirement(server *http.Server) {
 	closeAfterResponseIf(server, func(r *http.Request) bool {
 		isLast, ok := r.Context().Value(lastRequestKey{}).(func() bool)
-		return ok && r.ProtoMajor == 1 && isLast()
+		return ok && isLast()
 	})
 }

@@ -4,11 +4,21 @@ package eventloop
 
 import (
 	"bufio"
+	"bytes"
+	"context"
 	"io"
+	"math"
 	"net/http"
 	"net/http/httptrace"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // serveWithoutLifetime starts a server that retires a connection as soon as it is busy.
@@ -50,29 +60,114 @@ func TestRetireHTTP1(t *testing.T) {
 	})
 }
 
-// TestHTTP2IsNotRetired matters for proxies, which cannot resend a request that crosses GOAWAY.
-func TestHTTP2IsNotRetired(t *testing.T) {
+// TestRetireHTTP2 sends concurrent requests that the client cannot resend, until it has used several connections.
+func TestRetireHTTP2(t *testing.T) {
+	const callers, wantConnections = 8, 4
 	tr, _ := newTLSTransport(t, false)
-	url := "https://" + tr.serveWithoutLifetime(t, newEchoHandler()).addr
+	url := "https://" + tr.serveWithoutLifetime(t, newEchoHandler()).addr + "/async"
 	client := httpClient(tr.client, true)
 	defer client.CloseIdleConnections()
-
-	connections := make(map[string]bool)
-	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
-		GotConn: func(info httptrace.GotConnInfo) { connections[info.Conn.LocalAddr().String()] = true },
-	})
-	for i := range 2 * busyRequests {
-		request, err := http.NewRequestWithContext(ctx, http.MethodPost, url+"/async", strings.NewReader("body"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		response, err := client.Do(request)
-		if err != nil {
-			t.Fatalf("request %d failed with %v, want a response", i, err)
-		}
-		response.Body.Close()
+	if _, err := get(client, url); err != nil { // The callers must share one connection.
+		t.Fatal(err)
 	}
-	if len(connections) != 1 {
-		t.Errorf("the client used %d connections, want 1", len(connections))
+
+	ctx, cancel := context.WithTimeout(t.Context(), simtime.LongTimeout)
+	defer cancel()
+	var running sync.WaitGroup
+	for range callers {
+		running.Go(func() {
+			connections := make(map[string]bool)
+			traced := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+				GotConn: func(info httptrace.GotConnInfo) { connections[info.Conn.LocalAddr().String()] = true },
+			})
+			for len(connections) < wantConnections {
+				if err := postWithoutResending(traced, client, url); err != nil {
+					t.Errorf("a request failed with %v after %d connections, want a response", err, len(connections))
+					return
+				}
+			}
+		})
+	}
+	running.Wait()
+}
+
+func postWithoutResending(ctx context.Context, client *http.Client, url string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader("body"))
+	if err != nil {
+		return err
+	}
+	request.GetBody = nil
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	_, err = io.Copy(io.Discard, response.Body)
+	return err
+}
+
+// TestRequestThatCrossesGoAwayIsServed matters for proxies and for the fetch of Node.js, which resend no POST request.
+func TestRequestThatCrossesGoAwayIsServed(t *testing.T) {
+	tr, _ := newTLSTransport(t, false)
+	tr.client.NextProtos = []string{"h2"}
+	c := tr.serveWithoutLifetime(t, newEchoHandler()).dial(t)
+	send(t, c, http2.ClientPreface)
+	client := &frameClient{t: t, framer: http2.NewFramer(c, c), nextStream: 1}
+	client.check(client.framer.WriteSettings())
+	for range busyRequests {
+		if got := client.exchange(); len(got) > 0 {
+			t.Fatalf("a new connection got the frames %v, want only responses", got)
+		}
+	}
+	want := []http2.FrameType{http2.FramePing, http2.FramePing, http2.FrameGoAway}
+	if got := client.exchange(); !slices.Equal(got, want) {
+		t.Errorf("the frames %v preceded the last response, want %v", got, want)
+	}
+	if got := client.exchange(); len(got) > 0 {
+		t.Errorf("the frames %v preceded the response to a request after GOAWAY, want none", got)
+	}
+}
+
+// frameClient is an HTTP/2 client that keeps sending requests after GOAWAY.
+type frameClient struct {
+	t          *testing.T
+	framer     *http2.Framer
+	nextStream uint32
+}
+
+func (c *frameClient) check(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatalf("the connection failed with %v, want it to stay open", err)
+	}
+}
+
+// exchange sends a request and waits for its response. It returns the PING and GOAWAY frames that arrive first.
+func (c *frameClient) exchange() (received []http2.FrameType) {
+	var fields bytes.Buffer
+	encoder := hpack.NewEncoder(&fields)
+	for name, value := range map[string]string{":method": "GET", ":scheme": "https", ":authority": "a", ":path": "/async"} {
+		c.check(encoder.WriteField(hpack.HeaderField{Name: name, Value: value}))
+	}
+	request := http2.HeadersFrameParam{StreamID: c.nextStream, BlockFragment: fields.Bytes(), EndStream: true, EndHeaders: true}
+	c.check(c.framer.WriteHeaders(request))
+	c.nextStream += 2
+	for {
+		frame, err := c.framer.ReadFrame()
+		c.check(err)
+		switch frame := frame.(type) {
+		case *http2.PingFrame:
+			received = append(received, frame.Type)
+			c.check(c.framer.WritePing(true, frame.Data))
+		case *http2.GoAwayFrame:
+			received = append(received, frame.Type)
+			if frame.LastStreamID != math.MaxInt32 || frame.ErrCode != http2.ErrCodeNo {
+				c.t.Fatalf("GOAWAY has the last stream %d and %v, want it to reject no stream", frame.LastStreamID, frame.ErrCode)
+			}
+		case *http2.DataFrame:
+			if frame.StreamEnded() {
+				return received
+			}
+		}
 	}
 }

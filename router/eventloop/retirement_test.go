@@ -1,11 +1,8 @@
 package eventloop
 
 import (
-	"context"
 	"math/rand/v2"
 	"net"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"testing"
 	"time"
@@ -90,23 +87,6 @@ func TestAddedRoutersGetTheirShare(t *testing.T) {
 		}
 		if want := 7 * connections / len(routers) / 10; slices.Min(counts) < want {
 			t.Errorf("the routers have %v connections, want at least %d each", counts, want)
-		}
-	}
-}
-
-// TestOnlyHTTP1IsRetired covers the platforms on which one net/http server has the connections of both protocols.
-func TestOnlyHTTP1IsRetired(t *testing.T) {
-	server := &http.Server{Handler: http.NotFoundHandler()}
-	announceRetirement(server)
-	ctx := context.WithValue(t.Context(), lastRequestKey{}, func() bool { return true })
-	for protoMajor, want := range map[int]string{1: "close", 2: ""} {
-		request := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
-		request.ProtoMajor = protoMajor
-		request.Header.Set("User-Agent", "Go-http-client/2.0")
-		response := httptest.NewRecorder()
-		server.Handler.ServeHTTP(response, request)
-		if got := response.Header().Get("Connection"); got != want {
-			t.Errorf("HTTP/%d: the Connection header is %q, want %q", protoMajor, got, want)
 		}
 	}
 }

@@ -44,6 +44,7 @@ func New(server *http.Server, cfg Config) Server {
 	}
 	rejectInvalidTargets(s.http2.Server)
 	s.retirer = newRetirer()
+	s.retirer.manage(s.http2.Server)
 	s.drain = newDrain()
 	s.drain.manage(s.http2.Server)
 	announceRetirement(server)
@@ -177,16 +178,19 @@ func (s *loopServer) assignConn(stream net.Conn, l *loop) bool {
 	if s.shuttingDown.Load() {
 		return false
 	}
-	tlsState := tlsStateOf(stream)
-	if tlsState != nil && tlsState.NegotiatedProtocol == "h2" {
-		s.http2.queue.conns <- stream // The channel has room for all connections.
-		return true
-	}
 	socket := socketOf(stream)
-	if socket == nil || socket.leaveBlockingMode() != nil { // The process probably has too many open files.
+	if socket == nil {
 		return false
 	}
-	c := &conn{loop: l, stream: stream, socket: socket, tlsState: tlsState}
+	if wrapped := wrapIfHTTP2(stream); wrapped != nil {
+		wrapped.setCork = socket.setCork
+		s.http2.queue.conns <- wrapped // The channel has room for all connections.
+		return true
+	}
+	if socket.leaveBlockingMode() != nil { // The process probably has too many open files.
+		return false
+	}
+	c := &conn{loop: l, stream: stream, socket: socket, tlsState: tlsStateOf(stream)}
 	s.openConns.Add(1)
 	s.drain.extendGrace()
 	l.post(task{do: c.onOpen})

@@ -174,6 +174,20 @@ func (s *socket) flush() error {
 	return err
 }
 
+// setCork makes the kernel hold back small writes, or send them together. It may be called only in blocking mode. If it
+// fails, the writes are sent separately, or report the broken connection.
+func (s *socket) setCork(isCorked bool) {
+	raw, err := s.blocking.SyscallConn()
+	if err != nil {
+		return
+	}
+	value := 0
+	if isCorked {
+		value = 1
+	}
+	_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_CORK, value) })
+}
+
 // Close implements net.Conn. A loop must call it only once, because the descriptor may be reused afterward.
 func (s *socket) Close() error {
 	defer s.releaseListenerSlot()
