@@ -26,6 +26,9 @@ const (
 	maxReusedHeaderFields = 64
 )
 
+// maxReusedOutputBytes is the largest output buffer that a loop keeps. No claim covers that buffer.
+const maxReusedOutputBytes = 1 << 20
+
 // maxReadsPerTurn keeps one client from occupying a loop. Each read returns only one TLS record, however small.
 const maxReadsPerTurn = 8
 
@@ -71,6 +74,7 @@ type conn struct {
 	readAheadInput []byte             // Input that readAhead left in the loop's buffer.
 	exchange       *Exchange          // It is nil before the first request.
 	cancel         context.CancelFunc // It cancels the context of the exchange.
+	unsentClaim    ResponseClaim      // The claim of the response that is being written, or nil.
 }
 
 // onOpen starts to serve a new connection.
@@ -328,6 +332,7 @@ func (c *conn) abandonRequest() {
 // sendResponse writes the handler's response, and continues with the next request.
 func (c *conn) sendResponse() {
 	if c.state != stateHandling { // The handler panicked, which closed the connection.
+		c.releaseClaims()
 		return
 	}
 	l, response := c.loop, &c.exchange.Response
@@ -347,9 +352,13 @@ func (c *conn) sendResponse() {
 	if response.dropsMemory {
 		c.renewContext() // A context keeps memory once another has been derived from it.
 	}
+	c.unsentClaim = response.Claim
 	response.Reset() // An idle connection must not keep a large body.
 	c.hasServed = true
 	c.write(l.output)
+	if cap(l.output) > maxReusedOutputBytes {
+		l.output = nil
+	}
 	c.readAndServe()
 }
 
@@ -361,8 +370,37 @@ func (c *conn) write(out []byte) {
 		c.close()
 	case len(c.socket.unsent) > 0:
 		c.state, c.deadline = stateWriting, c.loop.deadlineAfter(c.loop.server.http.WriteTimeout)
+		c.closeIfClaimIsRevoked()
 	default:
 		c.onResponseSent()
+	}
+}
+
+// closeIfClaimIsRevoked arranges for the connection to close if it loses the claim of its unsent response.
+func (c *conn) closeIfClaimIsRevoked() {
+	claim := c.unsentClaim
+	if claim == nil {
+		return
+	}
+	context.AfterFunc(claim.Context(), func() {
+		c.loop.post(task{do: func() {
+			if c.unsentClaim == claim {
+				c.close()
+			}
+		}})
+	})
+}
+
+// releaseClaims releases the claim of the response, whether or not the connection has begun to write it. No handler may
+// be running.
+func (c *conn) releaseClaims() {
+	if c.unsentClaim != nil {
+		c.unsentClaim.Release()
+		c.unsentClaim = nil
+	}
+	if response := &c.exchange.Response; response.Claim != nil {
+		response.Claim.Release()
+		response.Claim = nil
 	}
 }
 
@@ -378,6 +416,7 @@ func (c *conn) flush() {
 
 // onResponseSent closes the connection or starts on the next request, after a response was sent completely.
 func (c *conn) onResponseSent() {
+	c.releaseClaims()
 	server := c.loop.server
 	if c.closeAfterResponse {
 		if c.usage.isRetired || server.drain.hasStarted() {
@@ -463,6 +502,7 @@ func (c *conn) onClosed() {
 	c.state, c.input = stateClosed, nil
 	if c.exchange != nil {
 		c.abandonRequest()
+		c.releaseClaims()
 	}
 	c.loop.server.openConns.Done()
 }

@@ -89,6 +89,8 @@ type Response struct {
 	Status int
 	Body   []byte
 	Close  bool // The connection is closed after the response.
+	// Claim may be set for a large response. The loop releases it once the response is sent or the connection is closed.
+	Claim ResponseClaim
 
 	header []byte // It has the encoded fields, each preceded by a line break.
 	// The response comes from a goroutine. Product pages and lists are large, and their connections are mostly idle.

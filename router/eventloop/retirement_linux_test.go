@@ -111,9 +111,7 @@ func TestRequestThatCrossesGoAwayIsServed(t *testing.T) {
 	tr, _ := newTLSTransport(t, false)
 	tr.client.NextProtos = []string{"h2"}
 	c := tr.serveWithoutLifetime(t, newEchoHandler()).dial(t)
-	send(t, c, http2.ClientPreface)
-	client := &frameClient{t: t, framer: http2.NewFramer(c, c), nextStream: 1}
-	client.check(client.framer.WriteSettings())
+	client := newFrameClient(t, c)
 	for range busyRequests {
 		if got := client.exchange(); len(got) > 0 {
 			t.Fatalf("a new connection got the frames %v, want only responses", got)
@@ -135,6 +133,13 @@ type frameClient struct {
 	nextStream uint32
 }
 
+func newFrameClient(t *testing.T, c clientConn, settings ...http2.Setting) *frameClient {
+	send(t, c, http2.ClientPreface)
+	client := &frameClient{t: t, framer: http2.NewFramer(c, c), nextStream: 1}
+	client.check(client.framer.WriteSettings(settings...))
+	return client
+}
+
 func (c *frameClient) check(err error) {
 	c.t.Helper()
 	if err != nil {
@@ -142,8 +147,7 @@ func (c *frameClient) check(err error) {
 	}
 }
 
-// exchange sends a request and waits for its response. It returns the PING and GOAWAY frames that arrive first.
-func (c *frameClient) exchange() (received []http2.FrameType) {
+func (c *frameClient) sendRequest() {
 	var fields bytes.Buffer
 	encoder := hpack.NewEncoder(&fields)
 	for name, value := range map[string]string{":method": "GET", ":scheme": "https", ":authority": "a", ":path": "/async"} {
@@ -152,6 +156,11 @@ func (c *frameClient) exchange() (received []http2.FrameType) {
 	request := http2.HeadersFrameParam{StreamID: c.nextStream, BlockFragment: fields.Bytes(), EndStream: true, EndHeaders: true}
 	c.check(c.framer.WriteHeaders(request))
 	c.nextStream += 2
+}
+
+// exchange sends a request and waits for its response. It returns the PING and GOAWAY frames that arrive first.
+func (c *frameClient) exchange() (received []http2.FrameType) {
+	c.sendRequest()
 	for {
 		frame, err := c.framer.ReadFrame()
 		c.check(err)

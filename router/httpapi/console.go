@@ -72,8 +72,7 @@ func writeManualFile(c *call, name string) bool {
 		return false
 	}
 	c.w.Header().Set("X-Content-Type-Options", "nosniff")
-	c.setHeader(headerContentType, contentType)
-	c.w.Write(content)
+	c.writeBody(http.StatusOK, contentType, content)
 	return true
 }
 
@@ -177,8 +176,7 @@ func serveConsoleStream(c *call) {
 		c.out = append(c.out[:0], "data: "...)
 		c.out = appendJSON(c.out, m)
 		c.out = append(c.out, "\n\n"...)
-		c.w.Write(c.out)
-		if control.Flush() != nil {
+		if c.writeStreamPart() != nil || control.Flush() != nil {
 			return
 		}
 		select {

@@ -6,6 +6,7 @@
 //   - serve.go contains the steps that all requests share, and access.go checks their tokens.
 //   - request.go and params.go parse requests. Package input decodes bodies into the types of package api.
 //   - response.go writes responses, and async.go resumes a request when its shard has responded.
+//   - body_cost.go and response_cost.go claim the memory of large requests and responses from package budget.
 //   - encode.go encodes the most frequent responses by hand. The json package encodes all others.
 //   - Package problems defines the error responses.
 //

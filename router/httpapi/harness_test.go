@@ -111,6 +111,9 @@ func serveOnLoop(h eventloop.Handler, w http.ResponseWriter, r *http.Request) bo
 		defer context.AfterFunc(r.Context(), x.Pending.Abandon)()
 	}
 	(<-finished)()
+	if claim := x.Response.Claim; claim != nil {
+		defer claim.Release()
+	}
 
 	response, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(x.Response.AppendTo(nil, nil))), r)
 	if err != nil {
@@ -120,7 +123,7 @@ func serveOnLoop(h eventloop.Handler, w http.ResponseWriter, r *http.Request) bo
 	maps.Copy(w.Header(), response.Header)
 	w.Header().Del("Date")
 	w.WriteHeader(response.StatusCode)
-	_, _ = io.Copy(w, response.Body)
+	_, _ = w.Write(x.Response.Body)
 	return true
 }
 

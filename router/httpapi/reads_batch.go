@@ -3,7 +3,6 @@ package httpapi
 import (
 	"net/http"
 	"strconv"
-	"sync/atomic"
 
 	"stockade/router"
 	"stockade/router/api"
@@ -13,23 +12,15 @@ import (
 // maxParallelBatchItems limits the items of one batch that block at the same time. They share Raft entries and barriers.
 const maxParallelBatchItems = 128
 
-// maxLinesPerReadBatch limits the response to a batch of reads to a few megabytes.
-const maxLinesPerReadBatch = 16_000
-
-var errResponseFull = &problems.Error{
-	Code:   problems.Overloaded,
-	Detail: "the response has no room for more lines. Read this reservation with another request",
-}
-
 // performReadBatch handles POST /v1/reads/batch.
 func performReadBatch(c *call, body *api.ReadsRequest) error {
 	results := make([]api.ReadResult, len(body.Reads))
-	var lines atomic.Int64
+	limits := newReadBatchLimits(c)
 	errs := runValidItems(c, body.Reads, maxParallelBatchItems, func(i int, item *api.ReadItem) (err error) {
 		if item.SKU != "" {
 			results[i].Availability, err = c.readStrongAvailability(item.SKU)
 		} else {
-			results[i].Reservation, err = c.readReservationWithin(item.ID, &lines)
+			results[i].Reservation, err = c.readReservationWithin(item.ID, limits)
 		}
 		return err
 	})
@@ -59,22 +50,19 @@ func (c *call) readStrongAvailability(sku string) (*api.Availability, error) {
 	return &availability, nil
 }
 
-// readReservationWithin reads a reservation unless the response has too many lines, which it counts.
-func (c *call) readReservationWithin(id string, lines *atomic.Int64) (*api.Reservation, error) {
-	if lines.Load() >= maxLinesPerReadBatch {
-		return nil, errResponseFull
-	}
-	r, err := c.Router.ReservationOrReceipt(c.ctx, id)
-	if err == nil {
-		err = c.authorizeReservation(&r)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if added := int64(len(r.Lines)); lines.Add(added)-added >= maxLinesPerReadBatch {
-		return nil, errResponseFull
-	}
-	return new(router.ReservationDocument(c.idSalt, &r)), nil
+// readReservationWithin reads a reservation within the limits of its batch.
+func (c *call) readReservationWithin(id string, limits *readBatchLimits) (*api.Reservation, error) {
+	parsed, _ := c.idSalt.Parse(id) // The router rejects an invalid ID.
+	return limits.read(parsed.Shard, func() (*api.Reservation, error) {
+		r, err := c.Router.ReservationOrReceipt(c.ctx, id)
+		if err == nil {
+			err = c.authorizeReservation(&r)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return new(router.ReservationDocument(c.idSalt, &r)), nil
+	})
 }
 
 // runValidItems calls run for the valid items of a batch, with at most limit calls at a time. It returns the error of each

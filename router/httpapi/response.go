@@ -9,6 +9,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/eventloop"
+	"stockade/router/httpapi/budget"
 )
 
 // response holds the state of the response to a request. Most handlers call one of its write methods, which send
@@ -22,6 +23,8 @@ type response struct {
 	createsReservation bool   // The request creates a reservation, so success is status 201.
 	closesConnection   bool   // The response is flushed before the handler returns, and the connection then closes.
 	out                []byte // The buffer for the body.
+
+	responseClaim *budget.ResponseClaim // It is nil for a small response, and once the server has the claim.
 
 	retryAfterSeconds int // The value of Retry-After, or 0 for the default.
 
@@ -48,15 +51,15 @@ func (r *response) announceOutcome(status int) {
 }
 
 // writeJSON responds with v as JSON.
-func (r *response) writeJSON(status int, v any) {
-	r.out = appendJSON(r.out[:0], v)
-	r.write(status, jsonType)
+func (c *call) writeJSON(status int, v any) {
+	c.out = appendJSON(c.out[:0], v)
+	c.write(status, jsonType)
 }
 
 // writeJSONOrFail responds with status 200 and v if err is nil. Otherwise, it writes nothing and returns err.
-func (r *response) writeJSONOrFail(v any, err error) error {
+func (c *call) writeJSONOrFail(v any, err error) error {
 	if err == nil {
-		r.writeJSON(http.StatusOK, v)
+		c.writeJSON(http.StatusOK, v)
 	}
 	return err
 }
@@ -73,23 +76,23 @@ func (r *response) writeNoContentOrFail(err error) error {
 }
 
 // writeHTML responds with the page that the named template renders from data.
-func (r *response) writeHTML(name string, data any) error {
+func (c *call) writeHTML(name string, data any) error {
 	var b bytes.Buffer
 	if err := pageTemplates.ExecuteTemplate(&b, name, data); err != nil {
 		return err
 	}
-	r.out = append(r.out[:0], b.Bytes()...)
-	r.setHeader("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")
-	r.setHeader("X-Content-Type-Options", "nosniff")
-	r.setHeader("Vary", "Accept")
-	r.write(http.StatusOK, htmlUTF8Type)
+	c.out = append(c.out[:0], b.Bytes()...)
+	c.setHeader("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")
+	c.setHeader("X-Content-Type-Options", "nosniff")
+	c.setHeader("Vary", "Accept")
+	c.write(http.StatusOK, htmlUTF8Type)
 	return nil
 }
 
 // writeText responds with status 200 and plain text.
-func (r *response) writeText(s string) {
-	r.out = append(r.out[:0], s...)
-	r.write(http.StatusOK, plainTextType)
+func (c *call) writeText(s string) {
+	c.out = append(c.out[:0], s...)
+	c.write(http.StatusOK, plainTextType)
 }
 
 // setETag sets the ETag header to the version of a SKU's policy or the revision of a reservation.
@@ -100,45 +103,54 @@ func (r *response) setETag(version uint64) {
 }
 
 // writeProblem responds with a problem, and adds Retry-After for status 429 and 503.
-func (r *response) writeProblem(p *api.Problem) {
+func (c *call) writeProblem(p *api.Problem) {
 	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
 		const defaultSeconds = 1 // An election takes about half a second, and a full queue drains faster.
-		r.setHeader("Retry-After", strconv.Itoa(cmp.Or(r.retryAfterSeconds, defaultSeconds)))
+		c.setHeader("Retry-After", strconv.Itoa(cmp.Or(c.retryAfterSeconds, defaultSeconds)))
 	}
-	r.problemCodeOrOK = p.Code
-	r.out = appendProblem(r.out[:0], p)
-	r.write(p.Status, api.ProblemType)
+	c.problemCodeOrOK = p.Code
+	c.out = appendProblem(c.out[:0], p)
+	c.write(p.Status, api.ProblemType)
 }
 
 // maxAutoContentLength is the body size up to which net/http sets Content-Length itself. It does so if the whole
 // body fits into its buffer of 2,048 bytes.
 const maxAutoContentLength = 2000
 
-// write sends r.out as the whole response. It ends the body with a newline, for readability in a terminal.
-func (r *response) write(status int, contentType string) {
-	if !bytes.HasSuffix(r.out, newline) {
-		r.out = append(r.out, newline...)
+// write sends c.out as the whole response. It ends the body with a newline, for readability in a terminal.
+func (c *call) write(status int, contentType string) {
+	if !bytes.HasSuffix(c.out, newline) {
+		c.out = append(c.out, newline...)
 	}
-	r.writeBody(status, contentType, r.out)
+	c.writeBody(status, contentType, c.out)
 }
 
-// writeBody sends body as the whole response. The caller can reuse body afterward.
-func (r *response) writeBody(status int, contentType string, body []byte) {
-	r.announceOutcome(status)
-	r.status = status
-	r.setCommonHeaders()
-	r.setHeader(headerContentType, contentType)
-	if r.loopResponse != nil {
-		r.loopResponse.Status = status
-		r.loopResponse.Body = append(r.loopResponse.Body, body...)
+// writeBody sends body as the whole response. The caller can reuse body afterward. If the memory budget has no room
+// for the response to a read, it sends that error instead.
+func (c *call) writeBody(status int, contentType string, body []byte) {
+	if err := c.claimMemoryForWholeResponse(len(body)); err != nil {
+		c.writeError(err)
 		return
 	}
-	if len(body) > maxAutoContentLength || r.isHeadRequest || r.closesConnection {
-		r.setHeader("Content-Length", strconv.Itoa(len(body)))
+	c.announceOutcome(status)
+	c.status = status
+	c.setCommonHeaders()
+	c.setHeader(headerContentType, contentType)
+	if c.loopResponse != nil {
+		c.loopResponse.Status = status
+		c.loopResponse.Body = append(c.loopResponse.Body, body...)
+		if claim := c.takeResponseClaim(); claim != nil {
+			c.loopResponse.Claim = claim
+		}
+		return
 	}
-	r.w.WriteHeader(status)
-	if !r.isHeadRequest {
-		r.w.Write(body)
+	c.bodyClaim.Release() // A client that reads slowly must not keep other requests out.
+	if len(body) > maxAutoContentLength || c.isHeadRequest || c.closesConnection {
+		c.setHeader("Content-Length", strconv.Itoa(len(body)))
+	}
+	c.w.WriteHeader(status)
+	if !c.isHeadRequest {
+		_ = c.writeToNetHTTP(body) // An error means that the client has disconnected or was too slow.
 	}
 }
 

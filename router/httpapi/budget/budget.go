@@ -1,4 +1,4 @@
-// Package budget limits the memory that all request bodies of a process use together.
+// Package budget limits the memory that all request bodies and large responses of a process use together.
 //
 // A request claims an estimate of its memory before its body is read, and is rejected if the claim does not fit.
 // Claims have three sizes, so that larger requests cannot crowd out smaller ones:
@@ -9,9 +9,12 @@
 //
 // An estimate counts as at most one half, so it always fits if no other large request is in progress. A request that
 // turns out to need more than that borrows the memory that the process's data does not use, or is rejected.
+//
+// Responses have a third pool of the same size, so that slow readers keep no request out. See ResponseClaim.
 package budget
 
 import (
+	"container/list"
 	"errors"
 	"sync"
 	"time"
@@ -20,8 +23,8 @@ import (
 )
 
 const (
-	// memoryLimitDivisor is the process's memory limit divided by the budget. A node's own data may use 65% of that
-	// limit, so the budget leaves room for garbage even on a node that is full.
+	// memoryLimitDivisor is the process's memory limit divided by the budget for request bodies. A node's own data may
+	// use 65% of that limit, so that budget leaves room for garbage even on a node that is full.
 	memoryLimitDivisor = 4
 
 	// maxSmallClaim covers a cart of 32 lines with all fields at their maximum.
@@ -37,17 +40,19 @@ var (
 	ErrTooLarge = errors.New("the request needs more memory than the process has left")
 )
 
-// Budget is the memory for the request bodies of a process. It is safe for concurrent use.
+// Budget is the memory for the request bodies and the large responses of a process. It is safe for concurrent use.
 type Budget struct {
 	poolBytes int64 // The capacity of each pool.
 
-	mu            sync.Mutex
-	medium, large pool
-	spareBytes    int64 // See SetSpareBytes.
-	peakBytes     int64 // See TakePeakBytes.
+	mu             sync.Mutex
+	medium, large  pool
+	responses      pool
+	responseClaims list.List // It has each counted *ResponseClaim, from the least recently resized.
+	spareBytes     int64     // See SetSpareBytes.
+	peakBytes      int64     // See TakePeakBytes.
 }
 
-// pool is the half of a budget that the claims of one size share.
+// pool is the part of a budget that the claims of one kind share.
 type pool struct {
 	usedBytes      int64 // It exceeds the capacity while a claim borrows memory.
 	rejections     int64
@@ -78,8 +83,13 @@ func (b *Budget) TakePeakBytes() int64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	peak := b.peakBytes
-	b.peakBytes = b.medium.usedBytes + b.large.usedBytes
+	b.peakBytes = b.usedBytes()
 	return peak
+}
+
+// usedBytes returns the sum of all claims. The caller holds the lock.
+func (b *Budget) usedBytes() int64 {
+	return b.medium.usedBytes + b.large.usedBytes + b.responses.usedBytes
 }
 
 // NewClaim returns an empty claim. If b is nil, the claim can grow without limit.
@@ -151,7 +161,7 @@ func (c *Claim) moveTo(target *pool, bytes int64) bool {
 	}
 	target.usedBytes += bytes
 	c.pool, c.bytes = target, bytes
-	b.peakBytes = max(b.peakBytes, b.medium.usedBytes+b.large.usedBytes)
+	b.peakBytes = max(b.peakBytes, b.usedBytes())
 	return true
 }
 
@@ -189,7 +199,7 @@ func (b *Budget) Describe(out chan<- *prometheus.Desc) { prometheus.DescribeByCo
 // Collect implements prometheus.Collector.
 func (b *Budget) Collect(out chan<- prometheus.Metric) {
 	b.mu.Lock()
-	pools := map[string]pool{"medium": b.medium, "large": b.large}
+	pools := map[string]pool{"medium": b.medium, "large": b.large, "response": b.responses}
 	b.mu.Unlock()
 	for size, p := range pools {
 		out <- prometheus.MustNewConstMetric(usedDesc, prometheus.GaugeValue, float64(p.usedBytes), size)

@@ -1,0 +1,93 @@
+package httpapi
+
+import (
+	"stockade/internal/overload"
+	"stockade/router/eventloop"
+	"stockade/router/httpapi/budget"
+	"stockade/router/httpapi/problems"
+)
+
+// This file claims the memory of large responses, which stays in use for as long as the client does not read them.
+
+const (
+	// maxUnclaimedResponseBytes is the largest response that the memory budget ignores. It covers every reservation of
+	// up to 32 lines, and a batch of 100 reservations with one line.
+	maxUnclaimedResponseBytes = 48 << 10
+	// maxUnclaimedPartBytes is the largest part of a stream that the memory budget ignores. It covers the parts of an
+	// event stream without complete large carts.
+	maxUnclaimedPartBytes = 2 * eventFlushBytes
+)
+
+var errResponseBudgetFull = &problems.Error{
+	Code:   problems.Overloaded,
+	Detail: "this node has no memory left for another response of this size. Retry later, or read less at once",
+}
+
+// memoryForResponse returns the memory that a response of the given size keeps in use. That includes the spare capacity
+// of its buffer, and the values from which it was encoded.
+func memoryForResponse(size int) int64 { return int64(size + size/2) }
+
+// claimResponseMemory resizes the claim of the response to the given size in bytes. It returns the error for the client
+// if the request is a read, and the budget has no room.
+func (c *call) claimResponseMemory(size int) error {
+	if c.BodyBudget == nil {
+		return nil
+	}
+	if c.responseClaim == nil {
+		c.responseClaim = c.BodyBudget.NewResponseClaim(c.route == nil || c.route.class == classRead)
+	}
+	if !c.responseClaim.Resize(memoryForResponse(size)) {
+		c.Metrics.overloadRejections.Count(overload.BodyMemory, 1)
+		return errResponseBudgetFull
+	}
+	return nil
+}
+
+// claimMemoryForWholeResponse claims the memory that stays in use while a body of the given size is written. It returns
+// the error of claimResponseMemory.
+func (c *call) claimMemoryForWholeResponse(size int) error {
+	if c.loopResponse == nil && size > maxAutoContentLength { // The handler waits for the client, and keeps the request.
+		size += c.body.Len()
+	}
+	if size <= maxUnclaimedResponseBytes || c.isHeadRequest {
+		c.releaseResponseClaim()
+		return nil
+	}
+	return c.claimResponseMemory(size)
+}
+
+// takeResponseClaim returns the claim of the response, or nil. The caller must release the claim.
+func (r *response) takeResponseClaim() *budget.ResponseClaim {
+	claim := r.responseClaim
+	r.responseClaim = nil
+	return claim
+}
+
+// releaseResponseClaim releases a claim that was not passed to the server.
+func (r *response) releaseResponseClaim() {
+	if r.responseClaim != nil {
+		r.takeResponseClaim().Release()
+	}
+}
+
+// writeToNetHTTP writes a body or a part of it, and then releases its claim.
+func (c *call) writeToNetHTTP(body []byte) error {
+	if claim := c.takeResponseClaim(); claim != nil {
+		return eventloop.WriteClaimed(c.w, c.r, body, claim)
+	}
+	_, err := c.w.Write(body)
+	return err
+}
+
+// writeStreamPart writes c.out as the next part of a stream, and empties it. After an error, the stream must end.
+func (c *call) writeStreamPart() error {
+	part := c.out
+	c.out = c.out[:0]
+	if len(part) > maxUnclaimedPartBytes {
+		c.out = nil // The stream must not keep the memory without a claim.
+		if err := c.claimResponseMemory(len(part)); err != nil {
+			return err
+		}
+	}
+	return c.writeToNetHTTP(part)
+}

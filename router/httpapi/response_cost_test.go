@@ -1,0 +1,101 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	"stockade/router/api"
+	"stockade/router/httpapi/budget"
+	"stockade/router/httpapi/problems"
+)
+
+// largeOrderLines gives a confirmed order a response of more than maxUnclaimedPartBytes.
+const largeOrderLines = 800
+
+// newHarnessWithLargeCart returns a harness with a small memory budget, and the ID of an open reservation.
+func newHarnessWithLargeCart(t *testing.T) (h *harness, b *budget.Budget, id string) {
+	h = newHarness(t)
+	for i := range largeOrderLines {
+		h.createSKU(longSKU(i), 10)
+	}
+	h.limitBodyMemory().Release()
+	id = h.do("POST", "/v1/reservations", cartOf(largeOrderLines)).wantReservation(http.StatusCreated).ID
+	return h, h.data.(*portHandler).BodyBudget, id
+}
+
+// claimedBytes returns the current sum of all claims.
+func claimedBytes(b *budget.Budget) int64 {
+	b.TakePeakBytes()
+	return b.TakePeakBytes()
+}
+
+func TestUnreadResponsesRejectOnlyLargeReads(t *testing.T) {
+	h, b, id := newHarnessWithLargeCart(t)
+	unread := b.NewResponseClaim(true)
+	unread.Resize(1 << 30)
+	for _, isDataPort := range []bool{true, false} {
+		h.sendTo(isDataPort, newRequest("GET", "/v1/reservations/"+id, "")).wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
+		var batch api.ReadsAnswer
+		h.sendTo(isDataPort, newRequest("POST", "/v1/reads/batch", `{"reads":[{"id":"`+id+`"},{"sku":"mug"}]}`)).decode(&batch)
+		if p := batch.Results[0].Problem; p == nil || p.Code != problems.Overloaded || batch.Results[1].Status != http.StatusOK {
+			t.Errorf("the reads got %+v and status %d, want overloaded and 200", p, batch.Results[1].Status)
+		}
+	}
+	h.do("GET", "/v1/skus?limit=1000", "").wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
+	h.do("GET", "/v1/availability?limit=1000", "").wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
+	small := h.do("POST", "/v1/reservations", reserveOneDemo).wantReservation(http.StatusCreated)
+	h.do("GET", "/v1/reservations/"+small.ID, "").wantStatus(http.StatusOK)
+	if unread.Context().Err() != nil {
+		t.Fatal("a read or a small request aborted another response, want it to continue")
+	}
+
+	h.do("POST", "/v1/reservations/"+id+"/confirm", "").wantStatus(http.StatusOK)
+	if unread.Context().Err() == nil {
+		t.Error("the unread response kept its memory, want it to make room for the confirmation")
+	}
+	h.do("GET", "/v1/reservations/"+id, "").wantStatus(http.StatusOK)
+	if got := claimedBytes(b); got != 0 {
+		t.Errorf("%d bytes are claimed after all responses, want 0", got)
+	}
+}
+
+// watchedRecorder calls onWrite where a slow client would block the handler.
+type watchedRecorder struct {
+	disconnectingRecorder
+	onWrite func(size int)
+}
+
+func (w *watchedRecorder) Write(p []byte) (int, error) {
+	w.onWrite(len(p))
+	return w.disconnectingRecorder.Write(p)
+}
+
+// TestResponseClaimsMemoryUntilWritten also checks that the request no longer has its own claim, which is much larger.
+func TestResponseClaimsMemoryUntilWritten(t *testing.T) {
+	h, b, id := newHarnessWithLargeCart(t)
+	cursor := h.currentEventCursor()
+	for _, r := range []*http.Request{
+		newRequest("POST", "/v1/actions/batch", `{"actions":[{"op":"confirm","id":"`+id+`"}]}`),
+		newRequest("POST", "/v1/reads/batch", padded(`{"reads":[{"id":"`+id+`"}]}`, 30<<10)),
+		newRequest("GET", "/v1/reservations/"+id, ""),
+		newRequest("GET", "/v1/events?full=true&after="+cursor, ""),
+	} {
+		ctx, disconnect := context.WithCancel(t.Context())
+		var written, claimed int64
+		w := &watchedRecorder{disconnectingRecorder{httptest.NewRecorder(), disconnect}, func(size int) {
+			if int64(size) > written {
+				written, claimed = int64(size), claimedBytes(b)
+			}
+		}}
+		serveInCurrentMode(h.data, w, r.WithContext(ctx))
+		disconnect()
+		if written <= maxUnclaimedPartBytes || claimed < written || claimed > 2*written {
+			t.Errorf("%s: %d bytes were claimed while %d were written, want up to twice as many", r.URL, claimed, written)
+		}
+		if got := claimedBytes(b); got != 0 {
+			t.Errorf("%s: %d bytes are claimed after the response, want 0", r.URL, got)
+		}
+	}
+}
