@@ -2,6 +2,7 @@
 # cluster.sh DIR COMMAND… starts a Kubernetes cluster with four workers, runs the command there, and removes everything
 # that it started. The image of the release in DIR is in a private registry at $registry, whose user and password are
 # both "test". The command has kubectl and helm, and reaches pods and Services by their names: try "cluster.sh dist sh".
+# With --no-workers in place of DIR, the script starts only the control plane, so no pod runs.
 # All processes, networks and mounts are in namespaces that end with the command. The script requires root.
 set -eu
 self=$(realpath "$0")
@@ -226,15 +227,19 @@ END
   wait
 }
 
-# inside COMMAND… is the first process of the namespaces.
-inside() {
+start_workers() {
   keep_kernel
-  connect
   start_registry
-  start_control
   for n in $machines; do MACHINE=$n nsenter --net=/run/netns/n$n unshare --mount "$self" & done
   print_volumes | kubectl apply -f - >/dev/null
   eventually kubectl wait --for condition=Ready node/n1 node/n2 node/n3 node/n4
+}
+
+# inside COMMAND… is the first process of the namespaces.
+inside() {
+  connect
+  start_control
+  [ -z "$release" ] || start_workers
   "$@"
 }
 
@@ -257,7 +262,8 @@ if [ -n "${MACHINE-}" ]; then
 elif [ $$ = 1 ]; then
   inside "$@"
 else
-  release=$(realpath "$1")
+  release=
+  [ "$1" = --no-workers ] || release=$(realpath "$1")
   shift
   install_programs
   dir=$(mktemp -d)
@@ -265,9 +271,12 @@ else
   first=
   trap clean EXIT
   trap 'exit 1' INT TERM
-  enable_controllers /sys/fs/cgroup
-  build_pause_image
-  export PATH release dir group pause="$image" KUBECONFIG="$dir/kubeconfig"
+  if [ -n "$release" ]; then
+    enable_controllers /sys/fs/cgroup
+    build_pause_image
+    export pause="$image"
+  fi
+  export PATH release dir group KUBECONFIG="$dir/kubeconfig"
   unshare --net --mount --pid --fork --kill-child --mount-proc "$self" "$@" <&0 &
   first=$!
   wait $first

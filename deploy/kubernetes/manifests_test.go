@@ -18,10 +18,10 @@ import (
 
 var update = flag.Bool("update", false, "generate stockade.yaml from the chart")
 
-// TestManifestFileIsCurrent checks that stockade.yaml matches the chart's main template with default values. Only Helm
-// needs the other templates.
+// TestManifestFileIsCurrent checks that stockade.yaml matches the chart's main template and its update policy, with
+// default values. Only Helm needs the other templates.
 func TestManifestFileIsCurrent(t *testing.T) {
-	rendered := render(t, "stockade.yaml", "{}")
+	rendered := render(t, "stockade.yaml", "{}") + "---\n" + render(t, "update-policy.yaml", "{}")
 	if *update {
 		if err := os.WriteFile("stockade.yaml", []byte(rendered), 0o644); err != nil {
 			t.Fatal(err)
@@ -74,6 +74,7 @@ func TestManifests(t *testing.T) {
 	want := map[string]int{
 		"Service": 3, "StatefulSet": 1, "Deployment": 1, "CronJob": 1, "Job": 1,
 		"PersistentVolumeClaim": 1, "PodDisruptionBudget": 2, "NetworkPolicy": 1,
+		"ValidatingAdmissionPolicy": 1, "ValidatingAdmissionPolicyBinding": 1,
 	}
 	if !maps.Equal(kinds, want) {
 		t.Errorf("the chart creates %v, want %v", kinds, want)
@@ -81,6 +82,12 @@ func TestManifests(t *testing.T) {
 	pods := podsByKind(objects)
 	checkPod(t, "node", pods["StatefulSet"])
 	checkPod(t, "router", pods["Deployment"])
+}
+
+func TestUpdatePolicyCanBeLeftToAnAdministrator(t *testing.T) {
+	if got := render(t, "update-policy.yaml", "updatePolicy: false"); got != "" {
+		t.Errorf("with updatePolicy: false, the template renders %q, want nothing", got)
+	}
 }
 
 // TestValuesReachAllPods checks the values that every pod needs in order to start, and the separate image of routers.
@@ -270,6 +277,9 @@ func checkPod(t *testing.T, role string, pod corev1.PodSpec) {
 	}
 	if live, ready := c.LivenessProbe.TimeoutSeconds, c.ReadinessProbe.TimeoutSeconds; min(live, ready) < 5 {
 		t.Errorf("%s: the probes time out after %d and %d seconds, want at least 5 for a busy process", role, live, ready)
+	}
+	if got := c.ReadinessProbe.FailureThreshold; got > 3 {
+		t.Errorf("%s: the pod stays ready for %d failed probes, want at most 3 because the disruption budget counts it", role, got)
 	}
 	if !ports[c.ReadinessProbe.HTTPGet.Port.StrVal] || !ports[c.LivenessProbe.HTTPGet.Port.StrVal] {
 		t.Errorf("%s: a probe uses a port that the container does not declare", role)

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"sigs.k8s.io/yaml"
 
+	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -113,12 +114,12 @@ func renderObjects(t *testing.T, changes string) (objects []runtime.Object) {
 	t.Helper()
 	scheme := runtime.NewScheme()
 	groups := runtime.NewSchemeBuilder(appsv1.AddToScheme, batchv1.AddToScheme, corev1.AddToScheme,
-		networkingv1.AddToScheme, policyv1.AddToScheme)
+		networkingv1.AddToScheme, policyv1.AddToScheme, admissionv1.AddToScheme)
 	if err := groups.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
 	decoder := serializer.NewCodecFactory(scheme, serializer.EnableStrict).UniversalDeserializer()
-	for _, name := range []string{"stockade.yaml", "bind-backups.yaml", "exporter.yaml"} {
+	for _, name := range []string{"stockade.yaml", "update-policy.yaml", "bind-backups.yaml", "exporter.yaml"} {
 		for document := range strings.SplitSeq(render(t, name, changes), "\n---\n") {
 			if strings.TrimSpace(document) == "" {
 				continue

@@ -18,6 +18,11 @@ tolerations: []
 # worker in the right zone instead of starting in another one. See docs/operations/kubernetes.md.
 strictZones: false
 
+# Whether the chart installs the admission policy that keeps a stalled update from replacing further nodes. That needs
+# the rights of a cluster administrator. Set it to false only if an administrator has installed the policy for you, as
+# docs/operations/kubernetes.md describes.
+updatePolicy: true
+
 # Number of replicas per shard: 3 tolerate one node failure, and 5 tolerate two. With 5, also raise "nodes".
 # You cannot change it after installation.
 replicas: 3

@@ -152,7 +152,7 @@ spec:
           # A busy process can need more than the default timeout of one second, and a restart would add to the load.
           livenessProbe: {httpGet: {path: /livez, port: ops, scheme: HTTPS}, periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 6}
           # The strict check makes a rolling update wait until this node has caught up. It does not affect client
-          # traffic, which goes to the routers.
+          # traffic, which goes to the routers. The disruption budget relies on it too, so it must fail promptly.
           readinessProbe: {httpGet: {path: "/readyz?strict=1", port: ops, scheme: HTTPS}, periodSeconds: 2, timeoutSeconds: 5}
           terminationMessagePolicy: FallbackToLogsOnError # shows the reason for an exit in the pod's status
           resources: # A node can use its full memory limit, so the request matches it. Ephemeral storage is for container logs.
