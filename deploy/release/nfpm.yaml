@@ -34,5 +34,6 @@ scripts:
 rpm:
   buildhost: localhost # keeps the build machine's host name out of the package
 overrides:
-  deb: {depends: [passwd]}
-  rpm: {depends: [/bin/sh, /usr/bin/getent, /usr/sbin/useradd]}
+  # The units run /bin/kill to reload. Debian has that program in procps, and Red Hat in util-linux.
+  deb: {depends: [passwd, procps]}
+  rpm: {depends: [/bin/sh, /usr/bin/getent, /usr/bin/kill, /usr/sbin/useradd]}

@@ -12,7 +12,7 @@ install_deb() { yes | apt install ./$FILE; }
 install_rpm() {
   # Debian's RPM database is empty. This package declares the files that every Red Hat system has.
   printf '%s\n' 'Name: system' 'Version: 1' 'Release: 1' 'Summary: Files of the base system' 'License: none' \
-    'Provides: /bin/sh /usr/bin/getent /usr/sbin/useradd' %description %files >/system.spec
+    'Provides: /bin/sh /usr/bin/getent /usr/bin/kill /usr/sbin/useradd' %description %files >/system.spec
   rpmbuild --quiet -bb --define '_rpmdir /system' /system.spec
   rpm -i --force-debian /system/*/*.rpm
   yes | dnf install ./$FILE
@@ -96,6 +96,16 @@ contents() {
   tar -xOf stockade-chart-* stockade/Chart.yaml | grep -qx "appVersion: \"$version\"" || fail "the chart is not of $version"
 }
 
+# dependencies checks that the packages require the program that the units run to reload. This system has it anyway.
+dependencies() {
+  for package in stockade_*.deb; do
+    dpkg-deb --field "$package" Depends | grep -qw procps || fail "$package does not depend on procps"
+  done
+  for package in stockade-*.rpm; do
+    rpm --query --package --requires "$package" | grep -qx /usr/bin/kill || fail "$package does not require /usr/bin/kill"
+  done
+}
+
 # versions checks that dpkg and RPM sort the packages after those of the untagged releases, which are 0.1.N. A pre-release
 # must also sort before its release.
 versions() {
@@ -126,6 +136,7 @@ case $1 in
 *)
   cd "$1"
   contents
+  dependencies
   versions
   for kind in deb rpm; do
     package=$(find . -name "*.$kind" | grep -E "$(uname -m)|$(dpkg --print-architecture)")
