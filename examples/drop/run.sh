@@ -8,7 +8,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 
 for debian_bin in /usr/lib/postgresql/*/bin; do PATH=$PATH:$debian_bin; done
 initdb=$(command -v initdb) || {
-  echo 'PostgreSQL is not installed. Install version 13 or later, for example with "apt install postgresql",' >&2
+  echo 'PostgreSQL is not installed. Install version 15 or later, for example with "apt install postgresql",' >&2
   echo 'or add the directory that contains initdb to PATH.' >&2
   exit 1
 }
