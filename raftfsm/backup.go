@@ -61,6 +61,9 @@ type BackupHeader struct {
 	SplitTo             int               `json:"split_to,omitempty"` // The number of active shards, if the split was partial.
 	Shards              []ShardBackupInfo `json:"shards"`
 	SalesStopped        bool              `json:"sales_stopped,omitempty"` // All sales were stopped. Only release 53c7f3d8 needs this.
+	// StoppedSince is the start of the stop of all sales during which the backup was taken. It is zero if sales were not
+	// stopped, and in backups up to release ab3582da.
+	StoppedSince time.Time `json:"stopped_since,omitzero"`
 	// ReturnWindowMS is the return window that an operator had set for the cluster. It is zero if the nodes' settings
 	// applied, and in backups before format 11.
 	ReturnWindowMS int64 `json:"returns_ms,omitempty"`
@@ -74,6 +77,14 @@ type BackupHeader struct {
 
 // AnchorShards returns the number of shards that anchor SKUs. They are the shards with the lowest IDs.
 func (h *BackupHeader) AnchorShards() int { return cmp.Or(h.InitialActiveShards, len(h.Shards)) }
+
+// ClosedSince returns the time from which the backup has no sales, which is where the stop of its restore begins.
+func (h *BackupHeader) ClosedSince() time.Time {
+	if !h.StoppedSince.IsZero() && h.StoppedSince.Before(h.TakenAt) {
+		return h.StoppedSince
+	}
+	return h.TakenAt
+}
 
 // maxLogTimeLag is a generous limit on how far the time of a shard's next entry can be behind the wall clock.
 const maxLogTimeLag = time.Hour

@@ -74,6 +74,7 @@ func (s *Service) BackupWithOptions(ctx context.Context, w io.Writer, options Op
 		SplitTo:             cut.splitTo(),
 		Shards:              cut.states(),
 		SalesStopped:        cluster.Sales.Generation.Stopped(),
+		StoppedSince:        cluster.Sales.StoppedSince(),
 		ReturnWindowMS:      cluster.ReturnWindowMS,
 		MayBeIncomplete:     mayBeIncomplete,
 		Tokens:              cluster.EncodeTokensForBackup(),

@@ -388,16 +388,22 @@ func (r *restoreRun) applyBackupSettings() ([]byte, error) {
 
 // stopSales stops all sales until the missing orders are re-entered, and returns the new configuration.
 func (r *restoreRun) stopSales() (*clusterconfig.Cluster, error) {
-	now := r.service.cfg.Clock.Wall().UTC().Truncate(time.Millisecond)
-	config, err := r.requestChange(clusterconfig.Change{
-		Op:        clusterconfig.StopOrResumeSales,
-		StopSales: true,
-		Sales:     clusterconfig.SalesState{Since: now, ChangedBy: clusterconfig.ChangedByRestore, AwaitsReentry: true},
-	})
+	config, err := r.requestChange(StopOfRestore(&r.header))
 	if err != nil {
 		return nil, fmt.Errorf("stop all sales: %w", err)
 	}
 	return config, nil
+}
+
+// StopOfRestore returns the change with which the restore of a backup stops all sales. The stop begins where the backup's sales
+// end, because the turns of a draw have passed unused since then.
+func StopOfRestore(backup *raftfsm.BackupHeader) clusterconfig.Change {
+	since := backup.ClosedSince().UTC().Truncate(time.Millisecond)
+	return clusterconfig.Change{
+		Op:        clusterconfig.StopOrResumeSales,
+		StopSales: true,
+		Sales:     clusterconfig.SalesState{Since: since, ChangedBy: clusterconfig.ChangedByRestore, AwaitsReentry: true},
+	}
 }
 
 func (r *restoreRun) requestChange(change clusterconfig.Change) (*clusterconfig.Cluster, error) {

@@ -205,6 +205,7 @@ func (r *Recovery) describeCut() *raftfsm.BackupHeader {
 		WasSplit:            r.Cluster.WasSplit,
 		SplitTo:             r.Cluster.SplitTo,
 		SalesStopped:        r.Cluster.Sales.Generation.Stopped(),
+		StoppedSince:        r.Cluster.Sales.StoppedSince(),
 		ReturnWindowMS:      r.Cluster.ReturnWindowMS,
 		Tokens:              r.Cluster.EncodeTokensForBackup(),
 	}

@@ -18,6 +18,19 @@ func (c *Cluster) withReentryState(awaitsReentry, foundGap bool) (*Cluster, erro
 	return next, nil
 }
 
+// withStopOfRestore lets the stop of a restore take the place of the current stop. The restored SKUs have sold nothing since
+// the time of their backup, whenever the empty cluster was stopped.
+func (c *Cluster) withStopOfRestore(stop SalesState) *Cluster {
+	if c.Sales.AwaitsReentry && c.Sales.Since.Equal(stop.Since) {
+		return c
+	}
+	next := c.nextRevision(c.Members)
+	next.Sales.Since = stop.Since
+	next.Sales.ChangedBy = stop.ChangedBy
+	next.Sales.AwaitsReentry = true
+	return next
+}
+
 // checkMayResume returns an error if a request to resume sales comes before the re-entry.
 func (c *Cluster) checkMayResume(change Change) error {
 	if c.Sales.AwaitsReentry && !change.AllowsMissingOrders {
