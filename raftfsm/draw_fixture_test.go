@@ -8,7 +8,7 @@ import (
 )
 
 // From format 10 on, the snapshot and backup fixtures contain a SKU with a draw. Its only unit has been offered to a
-// buyer who waited for it.
+// buyer who waited for it. From format 13 on, the SKU is then paused during a stop of all sales.
 const (
 	drawSKU         = allocator.SKU("shoe")
 	drawLength      = allocator.Millis(60_000)
@@ -31,7 +31,8 @@ func addDrawAndOffer(t *testing.T, m *testFSM) {
 	restock := allocator.Restock{Key: testKey(101), SKU: drawSKU, Quantity: 1}
 	m.Apply(commandLog(last.Index+1, last.Term, starts, (&allocator.PutSKU{SKU: drawSKU, HasOnHand: true, Policy: policy}).AppendTo(nil)))
 	m.Apply(commandLog(last.Index+2, last.Term, joined, join.AppendTo(nil)))
-	m.Apply(commandLog(last.Index+3, last.Term, joined+waitForOffer, restock.AppendTo(nil)))
+	pause := allocator.SetPaused{SKU: drawSKU, Paused: true, Job: 7, StoppedSince: joined}
+	m.Apply(commandLog(last.Index+3, last.Term, joined+waitForOffer, restock.AppendTo(nil), pause.AppendTo(nil)))
 	m.requireHealthy(t)
 }
 
@@ -41,6 +42,13 @@ func checkDrawAndOffer(t *testing.T, state *ledger.State) {
 	policy := state.FullBucketReport(drawSKU).Policy
 	if policy.DrawLength != drawLength {
 		t.Errorf("the policy is %+v, want a draw of %d ms", policy, drawLength)
+	}
+	if state.Rules() >= allocator.Rules13 {
+		joined := policy.SaleStarts + drawLength
+		want := allocator.PauseChange{Version: policy.PublicVersion(), Job: 7, PausedAt: joined + waitForOffer, ClosedSince: joined}
+		if got := state.FullBucketReport(drawSKU).LastPauseOrResume; got != want {
+			t.Errorf("the pause is %+v, want %+v", got, want)
+		}
 	}
 	offers, err := state.Freeze().SearchReservations(allocator.ReservationFilter{SKU: drawSKU}, 1, t.Context().Err)
 	if err != nil || len(offers) != 1 {
