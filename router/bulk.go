@@ -30,14 +30,37 @@ func (r *skuOps) AppendBulkEntry(ctx context.Context, id string, index int, entr
 	return api.Time(result.At), err
 }
 
-// SetPausedByJob is SetPaused for a bulk job. It is rejected with CodePreconditionFailed unless the SKU still has the
-// version that its anchor has reported.
-func (r *skuOps) SetPausedByJob(
-	ctx context.Context, anchor *allocator.BucketReport, paused bool, job string,
-) (SKUChangeResult, error) {
-	return r.proposeAndAwaitPolicy(ctx, anchor.SKU, &allocator.SetPaused{
-		SKU: anchor.SKU, Paused: paused, IfMatch: anchor.Policy.PublicVersion(), Job: r.jobFingerprint(job),
-	})
+// PauseByJob pauses a SKU for a bulk job, whatever its version, and waits until all shards have the pause. anchor is the caller's
+// last read of the SKU.
+func (r *skuOps) PauseByJob(ctx context.Context, anchor *allocator.BucketReport, job string) (SKUChangeResult, error) {
+	result, err := r.storePauseOfJob(ctx, anchor, job)
+	if err == nil {
+		result.Effect = r.awaitPolicyVersion(ctx, anchor.SKU, result.internalPolicyVersion)
+	}
+	return result, err
+}
+
+// storePauseOfJob is PauseByJob without the wait for the other shards.
+//
+// Before format 13, only a command that requires a version can name its job. After a conflict, the pause is therefore sent
+// without its job, and an undo leaves the SKU paused.
+func (r *skuOps) storePauseOfJob(ctx context.Context, anchor *allocator.BucketReport, job string) (SKUChangeResult, error) {
+	if !r.recordsPauses() {
+		cmd := &allocator.SetPaused{SKU: anchor.SKU, Paused: true, IfMatch: anchor.Policy.PublicVersion(), Job: r.jobFingerprint(job)}
+		result, err := r.proposeAtAnchor(ctx, string(anchor.SKU), cmd)
+		if !isRejectedWith(err, allocator.CodePreconditionFailed) {
+			result.HasPaused = err == nil && !anchor.Policy.Paused
+			return result, err
+		}
+	}
+	return r.proposeAtAnchor(ctx, string(anchor.SKU), r.pauseCommand(anchor.SKU, job))
+}
+
+// ResumeByJob resumes a SKU for a bulk job. It is rejected with CodePreconditionFailed unless the SKU still has the version that
+// its anchor has reported.
+func (r *skuOps) ResumeByJob(ctx context.Context, anchor *allocator.BucketReport, job string) (SKUChangeResult, error) {
+	cmd := &allocator.SetPaused{SKU: anchor.SKU, IfMatch: anchor.Policy.PublicVersion(), Job: r.jobFingerprint(job)}
+	return r.proposeAndAwaitPolicy(ctx, anchor.SKU, cmd)
 }
 
 // PauseLastSetByJob reports whether the last pause or resume of a SKU came from the given bulk job.

@@ -11,7 +11,10 @@ import (
 // SetPaused pauses or resumes the sale of a SKU. It waits until all shards have applied the change, and lists those
 // that have not yet. It can be rejected with CodeSKUNotFound.
 func (r *skuOps) SetPaused(ctx context.Context, sku string, paused bool) (SKUChangeResult, error) {
-	return r.setPausedFrom(ctx, allocator.SetPaused{SKU: allocator.SKU(sku), Paused: paused}, nil)
+	if paused {
+		return r.Pause(ctx, sku, nil)
+	}
+	return r.setPausedFrom(ctx, allocator.SetPaused{SKU: allocator.SKU(sku)}, nil)
 }
 
 // Pause is SetPaused for a caller that has just read the SKU from its anchor shard, and wants to know whether its own
@@ -19,7 +22,7 @@ func (r *skuOps) SetPaused(ctx context.Context, sku string, paused bool) (SKUCha
 //
 // A pause has neither a key nor a precondition, so that nothing can keep it from stopping a sale.
 func (r *skuOps) Pause(ctx context.Context, sku string, read *allocator.BucketReport) (SKUChangeResult, error) {
-	return r.setPausedFrom(ctx, allocator.SetPaused{SKU: allocator.SKU(sku), Paused: true}, read)
+	return r.setPausedFrom(ctx, *r.pauseCommand(allocator.SKU(sku), ""), read)
 }
 
 // ResumeRequest resumes the sale of a SKU.

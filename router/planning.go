@@ -122,25 +122,21 @@ func (r *Router) PlanObjections(ctx context.Context, item PlanItem, now api.Time
 
 // completePlans reads the state that some plans have asked for, and replaces the plans.
 func (r *Router) completePlans(ctx context.Context, plans []*plan.Plan, now api.Time) error {
-	var lackStock []allocator.SKU
 	components := make(map[allocator.SKU]bool)
 	for _, p := range plans {
-		if p.NeedsStock {
-			lackStock = append(lackStock, allocator.SKU(p.Change.SKU))
-		}
 		if p.WantsComponents {
 			for _, component := range p.Before.Settings.Components {
 				components[allocator.SKU(component.SKU)] = true
 			}
 		}
 	}
-	stocks := make(map[string]*plan.Stock)
-	if err := r.ForEachStock(ctx, lackStock, func(s *Stock) { stocks[string(s.Anchor.SKU)] = s.PlannedStock() }); err != nil {
+	stocks, err := r.readPlannedStocks(ctx, plans)
+	if err != nil {
 		return err
 	}
 	facts := plan.Facts{Now: now, Components: make(map[string]*plan.State)}
 	addComponent := func(s *Stock) { facts.Components[string(s.Anchor.SKU)] = r.StateOf(s) }
-	err := r.ForEachAnchor(ctx, slices.Sorted(maps.Keys(components)), addComponent)
+	err = r.ForEachAnchor(ctx, slices.Sorted(maps.Keys(components)), addComponent)
 	if err != nil && slices.ContainsFunc(plans, func(p *plan.Plan) bool { return p.NeedsComponents }) {
 		return err
 	}

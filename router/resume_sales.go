@@ -26,7 +26,10 @@ func (r *Router) PlanEndOfStop(ctx context.Context, summary *plan.Summary) error
 	for shard := range allocator.ShardID(r.anchorShardCount) {
 		skus, err := r.listSKUsWithDraw(ctx, shard, stoppedSince)
 		if err == nil {
-			err = r.ForEachStock(ctx, skus, func(stock *Stock) { summary.Add(r.planEndOfStop(stock)) })
+			err = r.ForEachStock(ctx, skus, func(stock *Stock) {
+				item := r.endOfStop(stock)
+				summary.Add(new(plan.For(item.Before, item.Change, plan.Facts{Now: api.TimeOf(r.logTime())})))
+			})
 		}
 		if err != nil {
 			return err
@@ -35,9 +38,9 @@ func (r *Router) PlanEndOfStop(ctx context.Context, summary *plan.Summary) error
 	return nil
 }
 
-func (r *Router) planEndOfStop(stock *Stock) *plan.Plan {
-	change := &plan.Change{SKU: string(stock.Anchor.SKU), EndsStop: true}
-	return new(plan.For(r.StateOf(stock), change, plan.Facts{Now: api.TimeOf(r.logTime())}))
+// endOfStop returns the change that the end of a stop of all sales makes to a SKU.
+func (r *Router) endOfStop(stock *Stock) PlanItem {
+	return PlanItem{Before: r.StateOf(stock), Change: &plan.Change{SKU: string(stock.Anchor.SKU), EndsStop: true}}
 }
 
 // listSKUsWithDraw returns the SKUs of one anchor shard whose draw has run during the stop. The stop cannot have interrupted any
@@ -67,8 +70,7 @@ func (r *Router) listSKUsWithDraw(ctx context.Context, shard allocator.ShardID, 
 // PauseInterruptedDraws pauses the SKUs for which the end of a stop of all sales would meet an objection, and returns them,
 // sorted. The result includes the SKUs that an earlier attempt has paused during the same stop.
 //
-// An outage is the usual reason for a stop, so each anchor shard is handled on its own. After an error, the result has the SKUs
-// of the other shards.
+// An error means that an interrupted draw might open if sales resumed. The result then has the SKUs that were paused so far.
 func (r *Router) PauseInterruptedDraws(ctx context.Context) (paused []string, err error) {
 	stoppedSince := r.SalesStoppedSince()
 	if stoppedSince == 0 {
@@ -92,34 +94,58 @@ func (r *Router) pauseDrawsOfShard(ctx context.Context, shard allocator.ShardID,
 	if err != nil {
 		return nil, err
 	}
-	var commands []*allocator.SetPaused
-	readErr := r.ForEachAnchor(ctx, skus, func(stock *Stock) {
-		switch p := r.planEndOfStop(stock); {
+	var anchors []*allocator.BucketReport
+	var items []PlanItem
+	err = r.ForEachAnchor(ctx, skus, func(stock *Stock) {
+		anchors = append(anchors, stock.Anchor)
+		items = append(items, r.endOfStop(stock))
+	})
+	if err != nil {
+		return nil, err
+	}
+	now := api.TimeOf(r.logTime())
+	plans, err := r.PlanChanges(ctx, items, now)
+	if err != nil {
+		return nil, err
+	}
+	// A version of zero means that the SKU needs no pause.
+	pauseVersions := make([]uint64, len(plans))
+	errs := make([]error, len(plans))
+	_ = InParallel(maxParallelPauses, len(plans), func(i int) error {
+		switch p := &plans[i]; {
 		case p.HasObjection(api.ObjectionInterruptedDraw):
-			commands = append(commands, &allocator.SetPaused{
-				SKU: stock.Anchor.SKU, Paused: true, IfMatch: p.Before.Version, Job: r.jobFingerprint(job),
-			})
-		case p.Before.Paused && r.PauseLastSetByJob(stock.Anchor, job):
-			paused = append(paused, p.Change.SKU)
-		}
-	})
-	results := make([]SKUChangeResult, len(commands))
-	errs := make([]error, len(commands))
-	_ = InParallel(maxParallelPauses, len(commands), func(i int) error {
-		results[i], errs[i] = r.proposeAtAnchor(ctx, string(commands[i].SKU), commands[i])
-		return nil
-	})
-	// All pauses are stored first, because each wait lasts until the deadline if another shard is unreachable.
-	_ = InParallel(maxParallelPauses, len(commands), func(i int) error {
-		if errs[i] == nil {
-			r.awaitPolicyVersion(ctx, commands[i].SKU, results[i].internalPolicyVersion)
+			result, err := r.storePauseOfJob(ctx, anchors[i], job)
+			pauseVersions[i] = result.internalPolicyVersion
+			if !isRejectedWith(err, allocator.CodeSKUNotFound) {
+				errs[i] = err
+			}
+		case p.Before.Paused && p.Before.Settings.SaleStartsAt <= now:
+			pauseVersions[i] = anchors[i].Policy.Version
 		}
 		return nil
 	})
-	for i := range results {
-		if errs[i] == nil {
-			paused = append(paused, results[i].SKU)
+	for i, anchor := range anchors {
+		isNew := pauseVersions[i] != 0 && !anchor.Policy.Paused
+		if isNew || anchor.Policy.Paused && r.PauseLastSetByJob(anchor, job) {
+			paused = append(paused, string(anchor.SKU))
 		}
 	}
-	return paused, errors.Join(readErr, errors.Join(errs...))
+	if err := errors.Join(errs...); err != nil {
+		return paused, err
+	}
+	return paused, r.awaitPauses(ctx, anchors, pauseVersions)
+}
+
+// awaitPauses returns an error unless all shards have the given policy version of each SKU. A shard that lacks a pause would sell
+// the SKU as soon as it learns that sales have resumed.
+func (r *Router) awaitPauses(ctx context.Context, anchors []*allocator.BucketReport, versions []uint64) error {
+	return InParallel(maxParallelPauses, len(anchors), func(i int) error {
+		if versions[i] == 0 {
+			return nil
+		}
+		if pending := r.awaitPolicyVersion(ctx, anchors[i].SKU, versions[i]).PendingShards; len(pending) > 0 {
+			return &Unavailable{Shard: allocator.ShardID(pending[0]), Reason: shardrpc.ReasonDeadline}
+		}
+		return nil
+	})
 }

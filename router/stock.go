@@ -228,6 +228,8 @@ func (s *Stock) Document() api.SKU {
 		SKU:       string(a.SKU),
 		Version:   a.Policy.PublicVersion(),
 		Paused:    a.Policy.Paused,
+		PausedAt:  api.Time(a.LastPauseOrResume.PausedAt),
+		PauseID:   pauseID(a),
 		Sums:      s.TotalLevels(),
 		Policy:    policy.Document(&a.Policy),
 		Tracked:   TrackedField(&a.Policy),

@@ -242,6 +242,10 @@ type SKU struct {
 	Version uint64 `json:"version"`
 	// Paused reports whether the sale of this SKU is paused.
 	Paused bool `json:"paused"`
+	// PausedAt is the time when the current pause began. It is zero if the SKU is not paused, or if an earlier release paused it.
+	PausedAt Time `json:"paused_at,omitzero"`
+	// PauseID is the same for all SKUs that one bulk change, undo or resume of all sales has paused. It is empty for any other SKU.
+	PauseID string `json:"pause_id,omitzero"`
 	Sums
 	// Waiting is the number of entries on the waitlist.
 	Waiting int64 `json:"waiting,omitzero"`

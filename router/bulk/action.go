@@ -13,7 +13,8 @@ import (
 // actionRunner implements the transitions of a step for one kind of change.
 //
 //	Kind         A plan takes effect at most once because      A plan is canceled by
-//	paused       its command requires the planned version      raising the SKU's version
+//	pause        it is not sent after a later pause or resume  nothing, as a pause must always win
+//	resume       its command requires the planned version      raising the SKU's version
 //	rules        its command requires the planned version      raising the SKU's version
 //	delta        its command has an idempotency key            sealing that key
 //	sold_before  repeating its command has no effect           nothing, as it cannot be undone
@@ -72,8 +73,10 @@ func (j *job) actionReverter(ctx context.Context, round []*skuTask) actionRevert
 
 func (j *job) undoableAction() undoableAction {
 	switch a := &j.header.Action; {
-	case a.Paused != nil:
-		return editAction{j, pauseEdit{j.router, j.id, *a.Paused}}
+	case a.pauses():
+		return pauseAction{editAction{j, pauseEdit{j.router, j.id, true}}}
+	case a.resumes():
+		return editAction{j, pauseEdit{j.router, j.id, false}}
 	case a.Delta != 0:
 		return deltaAction{
 			router:        j.router,

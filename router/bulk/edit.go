@@ -9,7 +9,7 @@ import (
 )
 
 // skuEdit is a change that raises the public version of a SKU. Its methods get the SKU as its anchor has just reported
-// it. Their commands must require that version, which makes the check and the change atomic.
+// it. Their commands must require that version, which makes the check and the change atomic. Only a pause does not.
 type skuEdit interface {
 	// plan stores the previous values in the step. It returns nil if the SKU needs no change.
 	plan(sku *plan.State, s *step) (*plan.Change, error)

@@ -262,7 +262,7 @@ func (r importReverter) deleteOrKeep(ctx context.Context, t *skuTask) error {
 			return resumedAfterUndoError(t.sku)
 		}
 		t.sentRevert = true
-		result, err := r.router.SetPausedByJob(ctx, sku, true, r.job.id)
+		result, err := r.router.PauseByJob(ctx, sku, r.job.id)
 		t.shardAcks = result.Effect
 		return err
 	})

@@ -134,19 +134,30 @@ func (j *job) Apply(ctx context.Context, req *api.BulkRequest, allowed plan.Allo
 		return err
 	}
 	progress.Begin(j.skus)
+	var contended []*skuTask // They come last, so that they keep no other SKU on sale.
 	for _, round := range splitIntoRounds(tasks, bundles) {
 		j.applyRound(ctx, round, j.actionRunner(ctx, req, round))
-		short := make(shortfalls)
-		for _, t := range round {
-			j.reportApplied(t, progress)
-			if j.header.mayCauseShortfall() && j.steps[t.index].State == stepChanged {
-				short.set(t.sku, -j.header.Delta)
-			}
+		if j.header.mayCloseSales() {
+			contended = append(contended, j.contendedTasks(round)...)
+			round = slices.DeleteFunc(round, j.isContended)
 		}
-		short.reportRemaining(ctx, j.router, j.header.HappenedAt, progress)
-		progress.OnRound()
+		j.reportRound(ctx, round, progress)
 	}
+	j.retryContended(ctx, req, contended, progress)
 	return nil
+}
+
+// reportRound adds the stored outcomes of some SKUs to the result.
+func (j *job) reportRound(ctx context.Context, round []*skuTask, progress *Progress) {
+	short := make(shortfalls)
+	for _, t := range round {
+		j.reportApplied(t, progress)
+		if j.header.mayCauseShortfall() && j.steps[t.index].State == stepChanged {
+			short.set(t.sku, -j.header.Delta)
+		}
+	}
+	short.reportRemaining(ctx, j.router, j.header.HappenedAt, progress)
+	progress.OnRound()
 }
 
 // splitIntoRounds divides tasks into rounds. The given bundles have earlier rounds of their own, because a component
@@ -240,6 +251,8 @@ func (j *job) reportApplied(t *skuTask, progress *Progress) {
 		progress.addChanged(t.sku, s.Before, s.After)
 	case !s.isUnfinished():
 		progress.addReplayed(t.sku, s.Before, s.After)
+	case j.undoStartedAt != 0 && j.header.pauses() && t.step.State == stepChanged: // The pause may have arrived after the undo.
+		progress.addChanged(t.sku, "", "")
 	case j.undoStartedAt != 0:
 		progress.addError(t.sku, undoneError(t.sku))
 	default:

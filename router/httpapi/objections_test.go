@@ -210,7 +210,9 @@ func TestEveryPathHasTheSamePlan(t *testing.T) {
 		{"draw paused minutes", resume, api.ObjectionInterruptedDraw, "10 units of 1 SKU (tee) back on sale"},
 		{"draw paused days", resume, api.ObjectionInterruptedDraw, "back on sale"},
 		{"draw paused minutes edited", resume, api.ObjectionInterruptedDraw, "back on sale"},
-		{"draw days paused edited", resume, "", "back on sale"},
+		{"draw days paused edited", resume, "", ""},
+		{"draw minutes paused edited", resume, "", ""},
+		{"draw paused days edited", resume, api.ObjectionInterruptedDraw, "back on sale"},
 		{"draw minutes paused", resume, "", ""},
 		{"draw paused", resume, "", ""},
 
@@ -566,26 +568,6 @@ func skuAnchoredAt(shard allocator.ShardID, prefix string) string {
 			return name
 		}
 	}
-}
-
-// TestResumingAllSalesNamesDrawsDespiteAnOutage has an earlier attempt that has paused one SKU, but has not resumed sales.
-func TestResumingAllSalesNamesDrawsDespiteAnOutage(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
-		h := newHarness(t)
-		sku := skuAnchoredAt(0, "shoe")
-		h.do("PUT", "/v1/skus/"+sku, `{"on_hand":5,`+drawFields+`}`).wantStatus(http.StatusCreated)
-		h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
-		h.advanceTo(drawEnd + 1)
-		h.shards.SetDown(h.shards.Leader(1), true)
-		if paused, err := h.router.PauseInterruptedDraws(t.Context()); err == nil || !slices.Equal(paused, []string{sku}) {
-			t.Errorf("the first attempt returned %v and %v, want %s and an error for the other shard", paused, err, sku)
-		}
-		var sales api.Sales
-		h.do("POST", "/v1/cluster/resume-sales", "").wantStatus(http.StatusOK).decode(&sales)
-		if sales.Stopped || !slices.Equal(sales.PausedSKUs, []string{sku}) {
-			t.Errorf("the resume returned %+v, want sales resumed and %s named", sales, sku)
-		}
-	})
 }
 
 func TestResumingAllSalesNamesADrawThatWasPausedAndRescheduled(t *testing.T) {

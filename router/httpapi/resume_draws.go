@@ -6,18 +6,18 @@ import (
 
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/httpapi/problems"
 	"stockade/router/plan"
-	"stockade/router/warnings"
 )
 
 // drawCheckTimeout limits the search for interrupted draws, which lists all SKUs, if the request has no timeout.
 const drawCheckTimeout = 5 * time.Second
 
 // pauseInterruptedDraws pauses the SKUs that must not resume together with all sales, and returns the fields of the response that
-// name them. It never fails, because sales must be able to resume in any state.
-func (c *call) pauseInterruptedDraws(request router.SetSalesRequest) (sales api.Sales) {
+// name them. After an error, sales must stay stopped.
+func (c *call) pauseInterruptedDraws(request router.SetSalesRequest) (sales api.Sales, err error) {
 	if c.Router.IsSalesRequestOutdated(request) || c.allowed().Has(api.ObjectionInterruptedDraw) {
-		return sales
+		return sales, nil
 	}
 	timeout := drawCheckTimeout
 	if deadline, ok := c.ctx.Deadline(); ok {
@@ -33,10 +33,9 @@ func (c *call) pauseInterruptedDraws(request router.SetSalesRequest) (sales api.
 		c.record.auditDetail = map[string][]string{"paused_skus": paused[:min(len(paused), maxAuditedPausedSKUs)]}
 	}
 	if err != nil {
-		sales.Warning = warnings.Join(sales.Warning, "Stockade could not check all draws, because part of the cluster did not "+
-			"respond. If a draw has continued during the stop, pause its SKUs.")
+		return sales, &problems.UncheckedDraws{Cause: err, PausedSKUs: len(paused)}
 	}
-	return sales
+	return sales, nil
 }
 
 // maxAuditedPausedSKUs is the number of those SKUs that the audit log names.

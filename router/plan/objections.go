@@ -52,27 +52,6 @@ func (p *Plan) objectToPastStart() {
 	}
 }
 
-// objectToInterruptedDraw objects to a resume after turns have passed. closed has the draw, and the pause or the stop that
-// ends. Reopening an ended sale is only a note, because the request names that effect.
-func (p *Plan) objectToInterruptedDraw(closed *State) {
-	// An edit or a stop of all sales hides when the pause began. An old draw has then almost certainly run to its end.
-	isGuess := closed.Paused && closed.PausedSince == 0
-	if closed.hasEnded(p.now) || isGuess && !isWithin(recentDrawAge, closed.openToAllAt(), p.now) {
-		return
-	}
-	p.object(api.ObjectionInterruptedDraw, "Turns in the draw of SKU %s have passed while %s was not on sale. All of those "+
-		"buyers would be admitted together, so the fastest would win. For a new draw, first give SKU %[1]s a start in the future.",
-		closed.SKU, describeIfOther(p.Change.SKU, closed.SKU))
-}
-
-// describeIfOther returns the words for a SKU in a sentence that has just named the SKU of a draw.
-func describeIfOther(sku, skuOfDraw string) string {
-	if sku == skuOfDraw {
-		return "it"
-	}
-	return "the bundle " + sku
-}
-
 // schedulesNewDraw reports whether the change adds a draw in the future, or moves one.
 func (p *Plan) schedulesNewDraw() bool {
 	start := p.After.Settings.SaleStartsAt

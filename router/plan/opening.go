@@ -110,7 +110,7 @@ func openingOfSchedule(before, after *State, now api.Time) Opening {
 		return InterruptedDraw // Even after a complete draw, buyers may be waiting for the next one.
 	case hadEnded:
 		return Reopens
-	case buyersWait && after.hasDraw() && resumes(before, after):
+	case buyersWait && after.hasDraw() && resumes(before, after) && after.hasUnitsAtStake():
 		return InterruptedDraw
 	case before.Paused && movesStart && IsStartInPast(start, now):
 		return StartsInPast
@@ -122,7 +122,7 @@ func openingOfSchedule(before, after *State, now api.Time) Opening {
 func (s *State) hasWaitingBuyers(now api.Time) bool {
 	admittedUntil := now
 	if s.Paused && s.hasDraw() {
-		admittedUntil = min(now, s.PausedSince) // An unknown time counts as one before the draw.
+		admittedUntil = min(now, s.PausedSince)
 	}
 	for _, closedAt := range []api.Time{s.Settings.SaleEndsAt, s.StoppedSince} {
 		if closedAt != 0 {

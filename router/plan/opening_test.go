@@ -32,8 +32,15 @@ func TestOpeningOf(t *testing.T) {
 		s.Settings.SaleEndsAt = at(end)
 		return s
 	}
+	stocked := func(s State, stock Stock) State {
+		s.Stock = &stock
+		return s
+	}
 	scheduled := sale(100, 60)
 	running := sale(-30, 60)
+	withBackorders, untracked := running, running
+	withBackorders.Settings.BackorderLimit = 1
+	untracked.Settings.Tracked = new(false)
 	finished := sale(-100, 60)
 	mistyped := sale(-9999, 60)
 	for name, test := range map[string]struct {
@@ -74,7 +81,11 @@ func TestOpeningOf(t *testing.T) {
 		"require a token":                {running, withToken(running), AdmitsNobody},
 		"remove the token":               {withToken(State{}), State{}, SkipsWaitingRoom},
 		"end and remove the token":       {withToken(running), ending(running, 0), AdmitsNobody},
-		"end a pause of unknown length":  {paused(finished), finished, InterruptedDraw},
+		"resume with available units":    {paused(running), stocked(running, Stock{OnHand: 2, Committed: 1}), InterruptedDraw},
+		"resume with reserved units":     {paused(running), stocked(running, Stock{OnHand: 1, Reserved: 1}), InterruptedDraw},
+		"resume with backorders":         {paused(running), stocked(withBackorders, Stock{}), InterruptedDraw},
+		"resume an untracked SKU":        {paused(running), stocked(untracked, Stock{}), InterruptedDraw},
+		"resume a sold-out SKU":          {paused(running), stocked(running, Stock{OnHand: 2, Committed: 1, SafetyStock: 1}), AdmitsNobody},
 		"end a stop that hit the draw":   {stopped(finished, -70), finished, InterruptedDraw},
 		"end a stop from after the draw": {stopped(finished, -10), finished, AdmitsNobody},
 		"end a stop of a paused SKU":     {stopped(paused(running), -10), paused(running), AdmitsNobody},

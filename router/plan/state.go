@@ -21,7 +21,7 @@ type State struct {
 	ReceivedUnits int64
 
 	Paused       bool
-	PausedSince  api.Time // The start of the pause, or zero if it is unknown. It is ignored unless Paused is set.
+	PausedSince  api.Time // The time since which a paused SKU has sold nothing. It is ignored unless Paused is set.
 	StoppedSince api.Time // The time at which all sales were stopped, or zero if they are not stopped.
 
 	Stock *Stock // Stock is nil if only the anchor shard was read.

@@ -49,7 +49,7 @@ func (s *Summary) Add(p *Plan) {
 	}
 	s.AddObjections(p.Objections)
 	s.Groups.Add(p)
-	if p.Opening != AdmitsNobody { // A SKU without units counts too, because it can be restocked and its waitlist can be joined.
+	if p.Opening != AdmitsNobody { // A SKU without units can count too, because it can be restocked and its waitlist can be joined.
 		s.openings[p.Opening].add(sku, p.After.ReservableUnits())
 	}
 	if p.WaitlistAheadOfStart > 0 {

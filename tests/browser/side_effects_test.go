@@ -38,6 +38,12 @@ func (b *browser) checkResumeAfterDefect() {
 	b.waitForSKUCount("prefix=parka-&filter=paused", 3)
 	b.selectSearch("parka-", 3)
 	resume("Resume 3 SKUs")
+
+	// The sizes that an import has created paused have no pause ID, but count as one pause.
+	b.callAPI("POST", b.adminURL+"/v1/skus/import?paused=true", "sku,qty\nponcho-s,5\nponcho-m,5\n", nil)
+	b.selectSearch("poncho-", 2)
+	b.clickButton("Resume 2 SKUs")
+	b.waitForSKUCount("prefix=poncho-&filter=paused", 0)
 }
 
 // checkResumeOfAllResults selects more SKUs than the page has loaded, of which one has a defect. It needs the pegs.

@@ -1202,6 +1202,16 @@ export interface SKU {
   /** Whether the sale of this SKU is paused. */
   paused: boolean
   /**
+   * When the current pause began. Edits and repeated pauses do not change it. Absent unless the SKU is paused, and for
+   * a pause from before the cluster used format 13.
+   */
+  paused_at?: string
+  /**
+   * An opaque value that is the same for all SKUs that one bulk change, undo or resume of all sales has paused. Absent
+   * for any other SKU.
+   */
+  pause_id?: string
+  /**
    * The number of units in the warehouse. It equals `available + reserved + committed + in_transit + safety_stock -
    * max(backorder_limit, backordered + short)`. The last term removes units that do not physically exist, and is 0 for
    * most SKUs.
@@ -4001,8 +4011,10 @@ export class Stockade {
    * changed.
    *
    * An objection rejects the whole change with status 409, before any SKU is changed. Otherwise, a bulk change is not a
-   * transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons` in the response. The node
-   * completes the change even if the client disconnects. The audit log records the change as one entry.
+   * transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons` in the response.
+   * Concurrent edits never defeat a pause, and a change of `sale_starts_at` or `sale_ends_at` retries against them for
+   * 30 seconds. The node completes the change even if the client disconnects. The audit log records the change as one
+   * entry.
    *
    * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` or `delete` cannot be
    * undone.

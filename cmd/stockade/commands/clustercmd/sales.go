@@ -40,7 +40,11 @@ changes without a gap. If no source has them, an administrator passes
 
 If the stop has interrupted a draw, the command pauses the SKUs of that draw and
 names them, because all buyers whose turns have passed would be admitted together.
-Give them a future start with "stockade sku bulk", and then resume them.`,
+Give them a future start with "stockade sku bulk", and then resume them. After a
+restore, the stop counts from the time of the backup.
+
+If the draws cannot be checked or paused, the command fails, and sales stay stopped.
+Repeat it, or pass --allow interrupted-draw to skip the check.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runStopOrResumeSales(cmd) },
 	}}
 	for _, cmd := range all {

@@ -66,7 +66,7 @@ namespace Stockade;
  * @phpstan-type ReserveBatchItem array{idempotency_key?: string, sku?: string, quantity?: int, at_least?: int, lines?: list<CartLine>, ttl_seconds?: int, buyer_id?: string, reference?: string, wait_ms?: int}
  * @phpstan-type ResetBuyers array{sku: string, limit_group?: string, effective_at?: string, pending_shards?: list<int>, warning?: string}
  * @phpstan-type ReturnLine array{sku: string, quantity: int, restock_sku?: string}
- * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, draw_seconds?: int, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, last_counted_at?: string, as_of: string, effective_at?: string, pending_shards?: list<int>, tracked?: bool, warning?: string}
+ * @phpstan-type SKU array{sku: string, version: int, paused: bool, paused_at?: string, pause_id?: string, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, draw_seconds?: int, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, last_counted_at?: string, as_of: string, effective_at?: string, pending_shards?: list<int>, tracked?: bool, warning?: string}
  * @phpstan-type SKUList array{data: list<SKU>}
  * @phpstan-type SKUPage array{data: list<SKUSummary>, next_cursor: string | null, total?: int}
  * @phpstan-type SKUSale array{sku: string, name?: string, held: int, sold: int, freed: int, returned: int, refused_gone: int, refused_other: int, missed_demand?: int, estimated_missed_demand?: int, sold_out_at?: string, available?: int, tracked?: bool}
@@ -1613,8 +1613,10 @@ class Stockade extends Client
      * has changed.
      *
      * An objection rejects the whole change with status 409, before any SKU is changed. Otherwise, a bulk change is not
-     * a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons` in the response. The
-     * node completes the change even if the client disconnects. The audit log records the change as one entry.
+     * a transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons` in the response.
+     * Concurrent edits never defeat a pause, and a change of `sale_starts_at` or `sale_ends_at` retries against them
+     * for 30 seconds. The node completes the change even if the client disconnects. The audit log records the change as
+     * one entry.
      *
      * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` or `delete` cannot be
      * undone.
