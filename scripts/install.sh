@@ -53,7 +53,7 @@ install_from_conda() {
 
 # install_js_runtimes installs Bun and Deno from their makers' npm packages, because Debian has neither.
 install_js_runtimes() {
-  local prefix=$root/bin/js-runtimes packages='bun@1.5.0 deno@2.9.10'
+  local prefix=$root/bin/js-runtimes packages='bun@1.5.0 deno@2.9.11'
   [ "$(cat "$prefix/installed" 2>/dev/null)" != "$packages" ] || return 0
   echo "installing $packages into $prefix"
   # shellcheck disable=SC2086 # Each package is a word.

@@ -27,6 +27,7 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       # Debian's own Node.js is older than the TypeScript client requires. This image also has Git, Make and a C compiler.
+      # It stays on Debian 12, whose PostgreSQL 15 is the oldest version that the exporter supports.
       image: node:26-bookworm
       # --privileged  The tests create namespaces, mounts and firewall rules.
       # --cgroupns    Podman and Kubernetes cannot enable controllers below a cgroup that contains the job's processes.
@@ -38,14 +39,14 @@ jobs:
         - /var/lib/containers
         - /tmp
     steps:
-      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           fetch-depth: 0 # The upgrade test builds the previous release from the history.
           persist-credentials: false
       - name: Give the runner's directories to root
         # Git rejects a repository of another user, and Podman rejects such a home directory.
         run: chown root:root "$GITHUB_WORKSPACE" "$HOME"
-      - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
+      - uses: actions/setup-go@d8cbb8045d7f43706b9177cceb36c1f91a6644d5 # v7.1.0
         id: go
         with:
           go-version: '1.27'
@@ -53,7 +54,7 @@ jobs:
           cache: false # This action has one cache for all jobs, but each part compiles different code.
       - name: Cache the part's modules and builds
         if: inputs.ci-part
-        uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        uses: actions/cache@55cc8345863c7cc4c66a329aec7e433d2d1c52a9 # v6.1.0
         with:
           path: |
             ~/go/pkg/mod
@@ -65,7 +66,7 @@ jobs:
       - name: Discard the cached results of tests
         run: go clean -testcache
       - if: inputs.long-test
-        uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        uses: mamba-org/setup-micromamba@f457c30a868e4760d3a6fcea5f25dc655b8edf39 # v3.2.1
         with:
           init-shell: none
           generate-run-shell: false
@@ -76,14 +77,14 @@ jobs:
         run: sh -c "$COMMAND"
       - name: Keep the logs
         if: always() && inputs.long-test
-        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: ${{ inputs.long-test }}-attempt-${{ github.run_attempt }}
           path: bin/long-tests
           retention-days: 30
       - name: Keep the part's logs
         if: always() && inputs.ci-part
-        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        uses: actions/upload-artifact@cf430e030ddbb5b0abf93d22962f4752f3646cd9 # v7.0.2
         with:
           name: ci-${{ inputs.ci-part }}
           path: bin/ci

@@ -36,7 +36,7 @@ func TestNSwagClient(t *testing.T) {
 		t.Skip("needs .NET: make test-nswag")
 	}
 	checkGeneratedClient(t, "nswag",
-		"npm install --no-audit --no-fund --prefix . nswag@14.7.1",
+		"npm install --no-audit --no-fund --prefix . nswag@14.8.0",
 		generatorCommand(t, "nswag"),
 		// The program needs no NuGet packages, so its own directory serves as the package source.
 		"DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 dotnet build --source . --disable-build-servers --output out",
@@ -51,7 +51,7 @@ func TestOAPICodegenClient(t *testing.T) {
 	checkGeneratedClient(t, "oapi-codegen",
 		"go mod init shop",
 		generatorCommand(t, "oapi-codegen"),
-		"go get github.com/oapi-codegen/runtime@v1.10.1 && go mod tidy",
+		"go get github.com/oapi-codegen/runtime@v1.11.1 && go mod tidy",
 		"go vet . && go build -o out/Shop .",
 	)
 }
