@@ -254,6 +254,11 @@ type PutSKU struct {
 	// rejected with CodePreconditionFailed if the SKU has another version. Unlike IfMatch, the value is not part of the
 	// request, so that rejection is not stored under Key, and the sender can plan again. A known key replays first.
 	PlannedVersion uint64
+	// PlannedAbsent is like PlannedVersion, for a sender that has found no SKU of this name.
+	PlannedAbsent bool
+	// OnlyIfChanged leaves the SKU as it is if it already has the policy and the metadata. The command then succeeds without a
+	// new version or an event. A bulk change omits the flag, because it raises the version to invalidate its delayed commands.
+	OnlyIfChanged bool
 }
 
 // SetPaused pauses or resumes the sale of a SKU. It is applied at the SKU's anchor.

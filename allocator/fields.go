@@ -266,7 +266,7 @@ func (c *PutSKU) codeFields(x *coder) {
 	x.policy(&c.Policy)
 	isNegative := c.OnHand < 0
 	isPlanned := c.PlannedVersion != 0
-	x.boolFlags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused, &isNegative, &isPlanned)
+	x.boolFlags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused, &isNegative, &isPlanned, &c.PlannedAbsent, &c.OnlyIfChanged)
 	if isPlanned {
 		codeNumber(x, &c.PlannedVersion, 1, 1<<64-1)
 	}

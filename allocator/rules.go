@@ -78,6 +78,9 @@ func (c *MoveStock) RequiredRules() RulesVersion {
 
 // RequiredRules implements VersionedCommand.
 func (c *PutSKU) RequiredRules() RulesVersion {
+	if c.PlannedAbsent || c.OnlyIfChanged {
+		return Rules13
+	}
 	return max(rules6If(c.OnHand < 0), c.Policy.requiredRules(), rules12If(c.PlannedVersion != 0))
 }
 

@@ -125,6 +125,7 @@ func sampleCommands() []allocator.Command {
 		&allocator.ActivateShard{ActiveShards: 2},
 		&allocator.RaiseRules{To: allocator.Rules12},
 		&allocator.PutSKU{Key: allocator.Key{3}, SKU: "a", PlannedVersion: 1, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},
+		&allocator.PutSKU{SKU: "a", PlannedAbsent: true, OnlyIfChanged: true},
 		&allocator.SetPaused{SKU: "a", PlannedVersion: 1},
 		&allocator.SetPaused{SKU: "a", Key: allocator.Key{3}},
 		&allocator.SetPaused{SKU: "a", IfMatch: 7, Job: 8, Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5, PlannedVersion: 1<<64 - 1},

@@ -500,6 +500,13 @@ func (w *modelCluster) putSKU() {
 	}
 	c.ClusterAvailable = w.drawClusterAvailable(sku)
 	c.PlannedVersion = w.drawPlannedVersion(sku)
+	if m := w.shards[w.anchor(sku)].model; m.usesRules13() {
+		c.PlannedAbsent = c.PlannedVersion == 0 && w.pick(3, "absent") == 2
+		c.OnlyIfChanged = w.pick(2, "ifChanged") == 1
+		if b := m.buckets[sku]; b != nil && !c.HasOnHand && w.pick(3, "same") == 2 {
+			c.Policy, c.Metadata = b.Policy, b.Metadata
+		}
+	}
 	if c.Key != (allocator.Key{}) {
 		w.keyedCommands = append(w.keyedCommands, c)
 	}

@@ -102,6 +102,11 @@ func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result 
 	p.AnchorNeedsStock = b.Policy.AnchorNeedsStock
 	p.Deleted = false
 	p.Incarnation = b.Policy.Incarnation
+	atOldVersion := p
+	atOldVersion.Version--
+	if c.OnlyIfChanged && atOldVersion == b.Policy && string(c.Metadata) == string(b.Metadata) {
+		return allocator.Result{PolicyVersion: b.Policy.Version, InternalChanges: p.InternalChanges}
+	}
 	before := b.Policy.MaxPerBuyer
 	b.Policy = p
 	m.scheduleLimitBackfill(b, before)

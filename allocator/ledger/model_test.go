@@ -8,6 +8,7 @@ package ledger_test
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"sort"
 
@@ -299,7 +300,11 @@ func (m *model) dispatch(cmd allocator.Command, got allocator.Result) allocator.
 		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return finalizeResult(m.change(c), c.ClusterAvailable) })
 	case *allocator.PutSKU:
 		put := func() allocator.Result { return finalizeResult(m.putSKU(c), c.ClusterAvailable) }
-		return m.applyPlanned(newModelOp(c, c.Key, c.Fingerprint), c.PlannedVersion, got, put)
+		plannedVersion := c.PlannedVersion
+		if c.PlannedAbsent && m.buckets[c.SKU] != nil {
+			plannedVersion = math.MaxUint64 // Every version conflicts with the plan.
+		}
+		return m.applyPlanned(newModelOp(c, c.Key, c.Fingerprint), plannedVersion, got, put)
 	case *allocator.Restock:
 		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.restock(c) })
 	case *allocator.Adjust:

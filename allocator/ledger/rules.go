@@ -64,6 +64,7 @@ import "stockade/allocator"
 // The rules of format 13 differ from those of format 12 as follows:
 //
 //   - A pause stores its time, and since when the SKU has sold nothing. Its result says whether it has paused the SKU (sku.go).
+//   - A creation can require that the SKU is absent, and a replacement can leave an equal policy as it is (sku.go).
 
 // Rules returns the version of the rules by which the shard applies commands.
 func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }

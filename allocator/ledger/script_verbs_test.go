@@ -146,7 +146,7 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]),
 			HasOnHand: create, OnHand: allocator.Quantity(a.number("on_hand")), IfNoneMatch: a.flag("none-match"),
 			IfMatch: uint64(a.number("match")), Policy: a.policy(), Metadata: []byte(a.text("metadata")),
-			PlannedVersion: uint64(a.number("planned")),
+			PlannedVersion: uint64(a.number("planned")), PlannedAbsent: a.flag("absent"), OnlyIfChanged: a.flag("if-changed"),
 		}
 	},
 	"delete": func(sc *script, a *arguments) allocator.Command {

@@ -1,6 +1,10 @@
 package ledger
 
-import "stockade/allocator"
+import (
+	"bytes"
+
+	"stockade/allocator"
+)
 
 // findAnchoredSKUOrReject returns the bucket of a SKU that this shard anchors. If there is none, it sets a rejection
 // and returns false.
@@ -62,11 +66,20 @@ func (s *State) rejectIfPlanIsOutdated(sku allocator.SKU, plannedVersion uint64)
 	return true
 }
 
+// rejectIfSKUExists is like rejectIfPlanIsOutdated, for a sender that has planned to create the SKU.
+func (s *State) rejectIfSKUExists(sku allocator.SKU) bool {
+	_, exists := s.stock.find(sku)
+	if exists {
+		s.rejectWithSKU(allocator.CodePreconditionFailed, sku)
+	}
+	return exists
+}
+
 // putSKUIdempotently applies an allocator.PutSKU.
 func (s *State) putSKUIdempotently(cmd *allocator.PutSKU) error {
 	op := idempotentOp{kind: allocator.KindPutSKU, key: cmd.Key, fingerprint: cmd.Fingerprint, sku: cmd.SKU}
 	return s.applyIdempotently(op, func() bool {
-		if s.rejectIfPlanIsOutdated(cmd.SKU, cmd.PlannedVersion) {
+		if s.rejectIfPlanIsOutdated(cmd.SKU, cmd.PlannedVersion) || cmd.PlannedAbsent && s.rejectIfSKUExists(cmd.SKU) {
 			return false
 		}
 		s.putSKU(cmd)
@@ -149,6 +162,17 @@ func (s *State) createSKU(cmd *allocator.PutSKU) {
 // not resume the sale by accident.
 func (s *State) replacePolicy(bucketNo uint32, cmd *allocator.PutSKU) {
 	b := s.stock.at(bucketNo)
+	policy := cmd.Policy
+	policy.Version = b.policy.Version
+	policy.Paused = b.policy.Paused
+	policy.AnchorNeedsStock = b.policy.AnchorNeedsStock
+	policy.Deleted = false
+	policy.Incarnation = b.policy.Incarnation
+	policy.InternalChanges = b.policy.InternalChanges
+	if cmd.OnlyIfChanged && policy == b.policy && bytes.Equal(cmd.Metadata, s.stock.metadataOf(bucketNo)) {
+		s.setPolicyVersionResult(bucketNo)
+		return
+	}
 	safetyIncrease := cmd.Policy.SafetyStock - b.accounts[accountSafety]
 	if s.rejectIfNotEnoughInStock(bucketNo, safetyIncrease) {
 		return
@@ -157,13 +181,7 @@ func (s *State) replacePolicy(bucketNo uint32, cmd *allocator.PutSKU) {
 		s.rejectWithSKU(allocator.CodeOutboxFull, cmd.SKU)
 		return
 	}
-	policy := cmd.Policy
-	policy.Version = b.policy.Version + 1
-	policy.Paused = b.policy.Paused
-	policy.AnchorNeedsStock = b.policy.AnchorNeedsStock
-	policy.Deleted = false
-	policy.Incarnation = b.policy.Incarnation
-	policy.InternalChanges = b.policy.InternalChanges
+	policy.Version++
 	s.stock.recordPolicyAsUnitChange(bucketNo, &policy)
 	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, accountSafety, safetyIncrease)
 	s.noteRemoval(bucketNo, safetyIncrease)
