@@ -179,6 +179,7 @@ type stock struct {
 	unsettledBuckets    bucketSet // See unsettled.go.
 	guestLimits         guestLimits
 	groupSpellings      groupSpellings
+	bundles             bundleIndex
 }
 
 func newStock() stock {
@@ -186,6 +187,7 @@ func newStock() stock {
 		byName:         container.NewIndex(),
 		limitGroups:    make(map[allocator.LimitGroup]bucketSet),
 		groupSpellings: make(groupSpellings),
+		bundles:        make(bundleIndex),
 	}
 }
 
@@ -407,9 +409,11 @@ func (s *stock) setMetadata(bucketNo uint32, text []byte) {
 		}
 		b.metadataRef = s.metadata.AppendZero(s.copyOnWriteEpoch) + 1
 	}
+	s.indexBundle(bucketNo, false)
 	m := s.metadata.Edit(b.metadataRef-1, s.copyOnWriteEpoch)
 	s.metadataBytes += int64(len(text) - len(*m))
 	*m = append([]byte(nil), text...)
+	s.indexBundle(bucketNo, true)
 }
 
 // checkAndClearTouched checks the invariant of every bucket that has changed, and notes the unsettled ones.

@@ -51,6 +51,7 @@ func (s *State) deleteSKU(cmd *allocator.DeleteSKU) {
 	s.stock.deletedSKUMaxima.observe(policy)
 	s.cancelAllWaitlistEntries(bucketNo)
 	s.dropBackorderTickets(bucketNo)
+	s.stock.indexBundle(bucketNo, false)
 	s.publishPolicyAndSetResult(bucketNo, policyMarkedDeleted(policy))
 	s.allocations = slices.Delete(s.allocations, first, end)
 	s.emitSKUEvent(allocator.EventSKUDeleted, bucketNo, 0, "")

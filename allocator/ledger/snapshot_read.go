@@ -250,6 +250,9 @@ func (r snapshotReader) readMetadata(s *State) {
 	}
 	for bucketNo := range uint32(s.stock.buckets.Len()) {
 		r.Check(uint64(s.stock.at(bucketNo).metadataRef) <= n, "bad bucket metadata")
+		if r.Err == nil {
+			s.stock.indexBundle(bucketNo, true)
+		}
 	}
 }
 

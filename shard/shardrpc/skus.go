@@ -2,6 +2,7 @@ package shardrpc
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -30,10 +31,12 @@ type ListSKUsRequest struct {
 	LimitGroup allocator.LimitGroup `json:"Group,omitzero"`
 	// SpellingsOfGroups asks for GroupSizes instead. The other conditions do not apply then.
 	SpellingsOfGroups []string `json:"Spellings,omitempty"`
+	// Components limits a request with OnlyBundles to the bundles that contain any of these SKUs. Only After and Limit apply then.
+	Components []allocator.SKU `json:"Components,omitempty"`
 }
 
 func (r ListSKUsRequest) isValid() bool {
-	return max(r.Limit, len(r.SpellingsOfGroups)) <= MaxSKUsPerListOrLookup && !slices.Contains(r.Filter.Words, "")
+	return max(r.Limit, len(r.SpellingsOfGroups), len(r.Components)) <= MaxSKUsPerListOrLookup && !slices.Contains(r.Filter.Words, "")
 }
 
 // IsUnfiltered reports whether the request returns every SKU that it scans. The cost of such a request is bounded
@@ -43,9 +46,9 @@ func (r ListSKUsRequest) IsUnfiltered() bool {
 	return !hasFilter && !r.OnlyBundles && !r.CountOnly && !r.CountsDecided
 }
 
-// IsForLimitGroup reports whether the request needs EvaluateLimitGroup instead of Evaluate.
-func (r ListSKUsRequest) IsForLimitGroup() bool {
-	return r.LimitGroup != allocator.LimitGroup{} || r.SpellingsOfGroups != nil
+// UsesIndex reports whether the request needs EvaluateWithIndex instead of Evaluate.
+func (r ListSKUsRequest) UsesIndex() bool {
+	return r.LimitGroup != allocator.LimitGroup{} || r.SpellingsOfGroups != nil || r.Components != nil
 }
 
 // ListSKUsResponse is the response to a ListSKUsRequest.
@@ -199,9 +202,12 @@ func (r *ListSKUsRequest) decideSoldOut(s ledger.SKURow) (isSoldOut, isDecided b
 	return isSoldOut, !s.Policy().IsBundle && (!isSoldOut || r.IsOnlyActiveShard)
 }
 
-// EvaluateLimitGroup computes the response to a request for a limit group. It needs the live state, because a view has
-// no index of the groups.
-func (r ListSKUsRequest) EvaluateLimitGroup(state *ledger.State) (a ListSKUsResponse) {
+// EvaluateWithIndex computes the response to a request for a limit group or for the bundles of components. It needs the live
+// state, because a view has no index of either.
+func (r ListSKUsRequest) EvaluateWithIndex(state *ledger.State) (a ListSKUsResponse) {
+	if r.Components != nil {
+		return r.evaluateComponents(state)
+	}
 	if r.SpellingsOfGroups != nil {
 		a.GroupSizes = make(map[string]int)
 		for _, name := range r.SpellingsOfGroups {
@@ -215,6 +221,17 @@ func (r ListSKUsRequest) EvaluateLimitGroup(state *ledger.State) (a ListSKUsResp
 		if len(a.SKUs) >= r.Limit {
 			break
 		}
+		a.SKUs = r.appendRow(a.SKUs, s)
+	}
+	return a
+}
+
+// evaluateComponents returns one page of the bundles that contain the request's components.
+func (r ListSKUsRequest) evaluateComponents(state *ledger.State) (a ListSKUsResponse) {
+	bundles := slices.Collect(state.AnchoredBundlesContaining(r.Components))
+	bundles = slices.DeleteFunc(bundles, func(s ledger.SKURow) bool { return s.SKU() <= r.After })
+	slices.SortFunc(bundles, func(x, y ledger.SKURow) int { return cmp.Compare(x.SKU(), y.SKU()) })
+	for _, s := range bundles[:min(len(bundles), max(0, r.Limit))] {
 		a.SKUs = r.appendRow(a.SKUs, s)
 	}
 	return a
