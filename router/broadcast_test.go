@@ -12,11 +12,7 @@ import (
 // keyedBroadcasts are the operations whose idempotency key every shard must know. Each reports whether it was replayed.
 var keyedBroadcasts = map[string]func(t *testing.T, r *Router) (bool, error){
 	"ResetBuyers": func(t *testing.T, r *Router) (bool, error) {
-		anchor, err := r.ReadAtAnchor(t.Context(), "mug")
-		if err != nil {
-			return false, err
-		}
-		_, replayed, err := r.ResetBuyers(t.Context(), &anchor, "key")
+		_, replayed, err := r.ResetBuyers(t.Context(), &ResetRequest{SKU: "mug", Key: "key"})
 		return replayed, err
 	},
 	"ShipSold": func(t *testing.T, r *Router) (bool, error) {

@@ -129,24 +129,6 @@ func (r *skuOps) UndoCount(ctx context.Context, sku string, undo allocator.Count
 	return result, err
 }
 
-// ComponentsByBundle returns the components of every bundle in the cluster.
-func (r *stockOps) ComponentsByBundle(ctx context.Context) (map[string][]api.Component, error) {
-	admitted, release, err := r.admitSyncOperation(ctx, administrationClass)
-	if err != nil {
-		return nil, err
-	}
-	bundles, err := r.listBundles(admitted)
-	release()
-	if err != nil {
-		return nil, err
-	}
-	components := make(map[string][]api.Component, len(bundles))
-	err = r.ForEachStock(ctx, bundles, func(bundle *Stock) {
-		components[string(bundle.Anchor.SKU)], _ = ComponentsAndMetadata(bundle.Anchor)
-	})
-	return components, err
-}
-
 // AwaitPolicyPropagation waits until all shards use the policy that a SKU's anchor has reported, and names those that
 // do not yet.
 func (r *skuOps) AwaitPolicyPropagation(ctx context.Context, anchor *allocator.BucketReport) api.Effect {

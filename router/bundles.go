@@ -4,9 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
-	"time"
 
 	"stockade/allocator"
 	"stockade/router/api"
@@ -18,7 +18,8 @@ import (
 // metadata. Shards reject a reservation of a bundle, and the router then reserves the components instead (see
 // cart_search.go).
 
-// bundleMetadata is the metadata that the anchor shard stores for a bundle. It wraps the client's own metadata.
+// bundleMetadata is the metadata that the anchor shard stores for a bundle. It wraps the client's own metadata. The ledger's
+// index of bundles depends on the order of the fields.
 type bundleMetadata struct {
 	Components []api.Component `json:"components"`
 	Metadata   json.RawMessage `json:"metadata,omitempty"`
@@ -74,46 +75,60 @@ func (r *core) checkComponents(ctx context.Context, components []api.Component) 
 	return nil
 }
 
-// checkNotComponent returns a *ComponentInUse if the SKU is a component of a bundle.
-func (r *core) checkNotComponent(ctx context.Context, sku allocator.SKU) error {
-	bundles, err := r.listBundles(ctx)
+// Bundles has the components of some bundles, by the bundles' names.
+type Bundles map[string][]api.Component
+
+// ByComponent returns for each component the first bundle, by name, that contains it.
+func (b Bundles) ByComponent() map[string]string {
+	first := make(map[string]string)
+	for bundle, components := range b {
+		for _, c := range components {
+			if other, known := first[c.SKU]; !known || bundle < other {
+				first[c.SKU] = bundle
+			}
+		}
+	}
+	return first
+}
+
+// BundlesContaining returns the bundles that contain any of the SKUs. Its cost does not depend on the other bundles, except during a
+// rolling restart, when the result can include them.
+func (r *skuOps) BundlesContaining(ctx context.Context, skus []string) (Bundles, error) {
+	names := make(map[allocator.SKU]bool)
+	for components := range slices.Chunk(AsSKUs(skus), shardrpc.MaxSKUsPerListOrLookup) {
+		if err := r.listBundles(ctx, components, names); err != nil {
+			return nil, err
+		}
+	}
+	bundles := make(Bundles, len(names))
+	err := r.ForEachAnchor(ctx, slices.Sorted(maps.Keys(names)), func(bundle *Stock) {
+		bundles[string(bundle.Anchor.SKU)], _ = ComponentsAndMetadata(bundle.Anchor)
+	})
+	return bundles, err
+}
+
+// listBundles adds the names of the bundles that contain any of the components to a set.
+func (r *core) listBundles(ctx context.Context, components []allocator.SKU, names map[allocator.SKU]bool) error {
+	ctx, release, err := r.admitSyncOperation(ctx, administrationClass)
 	if err != nil {
 		return err
 	}
-	var bundleSKU allocator.SKU
-	err = r.forEachCut(ctx, bundles, func(bundle allocator.SKU, cut shardrpc.SKUReadResult, _ time.Time) {
-		for i := range cut.Cut {
-			components, _ := ComponentsAndMetadata(&cut.Cut[i]) // Only the anchor shard's report has components.
-			if slices.ContainsFunc(components, func(c api.Component) bool { return c.SKU == string(sku) }) {
-				bundleSKU = bundle
-			}
-		}
-	})
-	if err == nil && bundleSKU != "" {
-		err = &ComponentInUse{SKU: sku, Bundle: bundleSKU}
-	}
-	return err
-}
-
-// listBundles returns the names of all bundles in the cluster.
-func (r *core) listBundles(ctx context.Context) (all []allocator.SKU, err error) {
+	defer release()
 	for anchor := range allocator.ShardID(r.anchorShardCount) {
-		request := shardrpc.ListSKUsRequest{Shard: anchor, OnlyBundles: true, Limit: shardrpc.MaxSKUsPerListOrLookup}
-		for more := true; more; {
-			a, err := r.dispatcher.ListSKUs(ctx, request)
-			rows := a.SKUs
+		request := shardrpc.ListSKUsRequest{Shard: anchor, OnlyBundles: true, Components: components, Limit: shardrpc.MaxSKUsPerListOrLookup}
+		for hasMore := true; hasMore; {
+			page, err := r.dispatcher.ListSKUs(ctx, request)
 			if err != nil {
-				return nil, asUnavailable(err)
+				return asUnavailable(err)
 			}
-			for i := range rows {
-				all = append(all, rows[i].SKU)
+			for i := range page.SKUs {
+				names[page.SKUs[i].SKU] = true
+				request.After = page.SKUs[i].SKU
 			}
-			if more = len(rows) == request.Limit; more {
-				request.After = rows[len(rows)-1].SKU
-			}
+			hasMore = len(page.SKUs) == request.Limit
 		}
 	}
-	return all, nil
+	return nil
 }
 
 // componentAccessCheckKey is the context key of the function that WithComponentAccessCheck stores.

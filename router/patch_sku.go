@@ -2,9 +2,9 @@ package router
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
-	"math"
 
 	"stockade/allocator"
 	"stockade/router/api"
@@ -25,91 +25,59 @@ type PatchSKURequest struct {
 }
 
 // PatchSKU changes part of a SKU's policy. It returns the errors of req.Change unchanged, and can be rejected like PutSKU,
-// or with an *Objected. Only a request with a key can be a replay. Its result then has neither Put nor Previous.
+// or with an *Objected.
 func (r *Router) PatchSKU(ctx context.Context, req *PatchSKURequest) (SKUChangeResult, error) {
-	isKeyed := req.Key != ""
-	for {
-		anchor, err := r.ReadAtAnchor(ctx, req.SKU)
-		if err != nil {
-			return SKUChangeResult{}, err
-		}
-		cmd, planned, err := r.planPatch(ctx, req, &anchor)
-		switch {
-		case err != nil && isKeyed:
-			return r.replayPatch(ctx, req, &anchor, err)
-		case err != nil:
-			return SKUChangeResult{}, err
-		case isKeyed: // The shard would store a conflict with IfMatch under the key, which would defeat the next plan.
-			cmd.Key, cmd.Fingerprint = r.patchKeyAndFingerprint(req)
-			cmd.PlannedVersion, cmd.IfMatch = cmd.IfMatch, 0
-		}
-		res, err := r.proposeAndAwaitPolicy(ctx, cmd.SKU, cmd)
-		if isRejectedWith(err, allocator.CodePreconditionFailed) {
-			continue
-		}
-		res.Replayed = res.Replayed && isKeyed // Without a key, only the router's own attempt can have been replayed.
-		if !res.Replayed {
-			res.Put, res.Previous = cmd, &anchor
-			res.Planned = planned
-		}
-		return res, err
+	cmd := &allocator.PutSKU{
+		SKU:         allocator.SKU(req.SKU),
+		Key:         r.hasher.commandKey(domainPatch, req.SKU, req.Key),
+		Fingerprint: r.patchFingerprint(req),
+		Policy:      policy.ToStored(new(api.PatchSKURequest)), // A replay needs only a valid policy.
 	}
+	return r.Apply(ctx, &Write{
+		Change:  plan.Change{SKU: req.SKU, Allowed: req.Allowed},
+		Key:     r.keyAtAnchor(req.SKU, req.Key, cmd.Key),
+		Prepare: func(ctx context.Context, a *Attempt) error { return r.preparePatch(ctx, req, a, cmd) },
+		Send: func(ctx context.Context, a *Attempt) (SKUChangeResult, error) {
+			r.requirePlannedState(cmd, a)
+			res, err := r.proposePlannedPolicy(ctx, a, cmd)
+			res.Put = cmd
+			return res, err
+		},
+		LedgerRejects: true,
+		ReadsBack:     true,
+	})
 }
 
-// planPatch returns the command that applies a patch to one version of a SKU's policy.
-func (r *Router) planPatch(
-	ctx context.Context, req *PatchSKURequest, anchor *allocator.BucketReport,
-) (*allocator.PutSKU, *PlanItem, error) {
-	before := r.AnchorState(anchor)
-	if req.IfMatch != 0 && req.IfMatch != before.Version {
-		return nil, nil, &Rejection{Code: allocator.CodePreconditionFailed, SKU: anchor.SKU}
+// preparePatch applies a patch to the policy of an attempt, and stores the result in the attempt and in the command.
+func (r *Router) preparePatch(ctx context.Context, req *PatchSKURequest, a *Attempt, cmd *allocator.PutSKU) error {
+	if err := a.requireVersion(req.IfMatch); err != nil {
+		return err
 	}
-	put := PutSKURequest{SKU: req.SKU, IfMatch: before.Version}
-	put.PatchSKURequest = SettingsAsPatch(anchor) // Change may edit the components in place.
+	put := PutSKURequest{SKU: req.SKU}
+	put.PatchSKURequest = SettingsAsPatch(a.Anchor) // Change may edit the components in place.
 	if err := req.Change(&put.PatchSKURequest); err != nil {
-		return nil, nil, err
+		return err
 	}
+	put.Tracked = cmp.Or(put.Tracked, a.Before.Settings.Tracked)
 	if errs := put.Validate(); len(errs) > 0 { // Some errors show only in the complete policy.
-		return nil, nil, &Invalid{errs}
+		return &Invalid{errs}
 	}
-	cmd, err := r.putCommand(ctx, &put)
+	patched, err := r.checkedPutCommand(ctx, &put)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	item := PlanItem{before, &plan.Change{SKU: req.SKU, Policy: &put.PatchSKURequest, Allowed: req.Allowed}}
-	return cmd, &item, r.checkSingleChange(ctx, item)
+	cmd.Policy, cmd.Metadata = patched.Policy, patched.Metadata
+	a.Change.Policy = &put.PatchSKURequest
+	return nil
 }
 
-// replayPatch returns the stored result of a patch that does not fit the current policy, because the patch itself or a later
-// write may have changed that policy. It returns planErr if the key is new.
-func (r *skuOps) replayPatch(
-	ctx context.Context, req *PatchSKURequest, anchor *allocator.BucketReport, planErr error,
-) (SKUChangeResult, error) {
-	// No SKU reaches this version, so the command can only be replayed.
-	cmd := &allocator.PutSKU{SKU: anchor.SKU, Policy: policy.ToStored(new(api.PatchSKURequest)), PlannedVersion: math.MaxUint64}
-	cmd.Key, cmd.Fingerprint = r.patchKeyAndFingerprint(req)
-	isUsed, err := r.isKeyUsedAtAnchor(ctx, cmd.SKU, cmd.Key)
-	if err != nil {
-		return SKUChangeResult{}, err
-	}
-	if !isUsed {
-		return SKUChangeResult{}, planErr
-	}
-	res, err := r.proposeAndAwaitPolicy(ctx, cmd.SKU, cmd)
-	if isRejectedWith(err, allocator.CodePreconditionFailed) { // The key was purged in the meantime.
-		return res, planErr
-	}
-	return res, err
-}
-
-// patchKeyAndFingerprint identifies a patch by the fields that it sets. The resulting policy and the required version can differ
+// patchFingerprint identifies a patch by the fields that it sets. The resulting policy and the required version can differ
 // between the attempts of one request.
-func (r *skuOps) patchKeyAndFingerprint(req *PatchSKURequest) (allocator.Key, allocator.Fingerprint) {
+func (r *skuOps) patchFingerprint(req *PatchSKURequest) allocator.Fingerprint {
 	var fields any
 	decoder := json.NewDecoder(bytes.NewReader(req.Patch))
 	decoder.UseNumber()
-	_ = decoder.Decode(&fields)           // The patch is valid.
+	_ = decoder.Decode(&fields)           // The patch is valid or absent.
 	sortedText, _ := json.Marshal(fields) // A decoded value can always be encoded.
-	body := newCanonicalBody(domainPatch).text(req.SKU).text(string(sortedText))
-	return r.hasher.commandKey(domainPatch, req.SKU, req.Key), r.hasher.fingerprint(body)
+	return r.hasher.fingerprint(newCanonicalBody(domainPatch).text(req.SKU).text(string(sortedText)))
 }

@@ -97,13 +97,18 @@ type PlanItem struct {
 	Change *plan.Change
 }
 
+// planFacts returns the facts for a plan at the given time, without the components.
+func (r *core) planFacts(now api.Time) plan.Facts {
+	return plan.Facts{Now: now, TrialRule: r.trialRule}
+}
+
 // PlanChanges returns the plan of each item at the given time. It reads the stock of a SKU if an objection depends on it, and
 // the components of a bundle that opens. The objections that span SKUs come from CheckGroupSpellings.
 func (r *Router) PlanChanges(ctx context.Context, items []PlanItem, now api.Time) ([]plan.Plan, error) {
 	plans := make([]plan.Plan, len(items))
 	var incomplete []*plan.Plan
 	for i, item := range items {
-		plans[i] = plan.For(item.Before, item.Change, plan.Facts{Now: now})
+		plans[i] = plan.For(item.Before, item.Change, r.planFacts(now))
 		if p := &plans[i]; p.NeedsStock || p.WantsComponents {
 			incomplete = append(incomplete, p)
 		}
@@ -113,7 +118,7 @@ func (r *Router) PlanChanges(ctx context.Context, items []PlanItem, now api.Time
 
 // PlanObjections is PlanChanges for one SKU whose notes the caller does not need.
 func (r *Router) PlanObjections(ctx context.Context, item PlanItem, now api.Time) (*plan.Plan, error) {
-	p := new(plan.For(item.Before, item.Change, plan.Facts{Now: now}))
+	p := new(plan.For(item.Before, item.Change, r.planFacts(now)))
 	if !p.NeedsStock && !p.NeedsComponents {
 		return p, nil
 	}
@@ -134,7 +139,8 @@ func (r *Router) completePlans(ctx context.Context, plans []*plan.Plan, now api.
 	if err != nil {
 		return err
 	}
-	facts := plan.Facts{Now: now, Components: make(map[string]*plan.State)}
+	facts := r.planFacts(now)
+	facts.Components = make(map[string]*plan.State)
 	addComponent := func(s *Stock) { facts.Components[string(s.Anchor.SKU)] = r.StateOf(s) }
 	err = r.ForEachAnchor(ctx, slices.Sorted(maps.Keys(components)), addComponent)
 	if err != nil && slices.ContainsFunc(plans, func(p *plan.Plan) bool { return p.NeedsComponents }) {
@@ -150,29 +156,29 @@ func (r *Router) completePlans(ctx context.Context, plans []*plan.Plan, now api.
 	return nil
 }
 
-// checkSingleChange returns the error with which the objections reject a request for one SKU, or nil if there are none. Other
-// rejections are left to the ledger, which stores them under the request's key.
-func (r *Router) checkSingleChange(ctx context.Context, item PlanItem) error {
+// planWithGroups returns the current plan of a request for one SKU, including the objections about its limit group.
+func (r *Router) planWithGroups(ctx context.Context, item PlanItem) (*plan.Plan, error) {
 	p, err := r.PlanObjections(ctx, item, api.TimeOf(r.logTime()))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var groups plan.Groups
 	groups.Add(p)
 	spellings, err := r.CheckGroupSpellings(ctx, &groups)
 	p.Objections = append(p.Objections, spellings...)
-	if err != nil || len(p.Objections) == 0 {
-		return err
-	}
-	return PlanError(p)
+	return p, err
 }
 
-// PlanError returns the rejection of a plan as a *Rejection or an *Invalid, or else its objections as an *Objected. It returns
-// nil if the plan has neither.
+// PlanError returns the rejection of a plan as a *Rejection, an *Invalid, a *ComponentInUse or a *plan.NoEffectOnBundle, or else
+// its objections as an *Objected. It returns nil if the plan has neither.
 func PlanError(p *plan.Plan) error {
 	switch rejection := p.Rejection; {
 	case rejection != nil && rejection.Errors != nil:
 		return &Invalid{rejection.Errors}
+	case rejection != nil && rejection.ContainingBundle != "":
+		return &ComponentInUse{SKU: allocator.SKU(p.Change.SKU), Bundle: allocator.SKU(rejection.ContainingBundle)}
+	case rejection != nil && rejection.NoEffect != nil:
+		return rejection.NoEffect
 	case rejection != nil:
 		return &Rejection{
 			Code:      rejection.Code,
@@ -180,6 +186,8 @@ func PlanError(p *plan.Plan) error {
 			Requested: allocator.Quantity(rejection.Requested),
 			Available: allocator.Quantity(rejection.Available),
 			Limit:     allocator.Quantity(rejection.Limit),
+
+			IsForSafetyStock: rejection.IsForSafetyStock,
 		}
 	case len(p.Objections) > 0:
 		return &Objected{p.Objections}

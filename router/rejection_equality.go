@@ -18,6 +18,7 @@ func (e *Rejection) Repeats(other *Rejection) bool {
 		e.Requested == other.Requested &&
 		e.Available == other.Available &&
 		e.Limit == other.Limit &&
+		e.IsForSafetyStock == other.IsForSafetyStock &&
 		e.Turn == other.Turn &&
 		e.SaleEndedAt == other.SaleEndedAt &&
 		e.SaleOpensAt == other.SaleOpensAt &&

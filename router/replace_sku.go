@@ -2,9 +2,9 @@ package router
 
 import (
 	"context"
-	"errors"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/plan"
 )
@@ -17,75 +17,76 @@ type PutChecks struct {
 	NamesField func(name string) bool
 }
 
-// PlanAndPutSKU is PutSKU for a client's request. It can also be rejected with an *Objected or a *plan.DroppedRules. The result
-// has Previous if the request has replaced the policy that was planned.
+// PlanAndPutSKU is PutSKU for a client's request, which keeps the SKU's value of Tracked if it omits that field. It can also be
+// rejected with an *Objected or a *plan.DroppedRules.
 func (r *Router) PlanAndPutSKU(ctx context.Context, req *PutSKURequest, checks PutChecks) (SKUChangeResult, error) {
-	for {
-		cmd, err := r.putCommand(ctx, req)
-		if err != nil {
-			return SKUChangeResult{}, err
-		}
-		anchor, item, err := r.planPut(ctx, req, checks)
-		if req.Key != "" {
-			err = r.unlessReplay(ctx, cmd.SKU, cmd.Key, err)
-		}
-		if err != nil {
-			return SKUChangeResult{}, err
-		}
-		// The version cannot go into IfMatch, which is in the fingerprint, and whose conflict the ledger stores under the key.
-		if anchor != nil && req.IfMatch == 0 {
-			cmd.PlannedVersion = anchor.Policy.PublicVersion()
-		}
-		res, err := r.proposeAtAnchor(ctx, req.SKU, cmd)
-		if rejection, ok := errors.AsType[*Rejection](err); ok && cmd.PlannedVersion != 0 && isOutdatedPlan(rejection) {
-			continue
-		}
-		if err == nil && !res.Created {
-			res.Effect = r.awaitPolicyVersion(ctx, cmd.SKU, res.internalPolicyVersion)
-		}
-		res.Put = cmd
-		if err == nil && !res.Replayed {
-			res.Planned = item
-		}
-		if anchor != nil && anchor.Policy.PublicVersion()+1 == res.Version {
-			res.Previous = anchor
-		}
-		return res, err
+	requested, err := r.putCommand(req)
+	if err != nil {
+		return SKUChangeResult{}, err
 	}
+	return r.Apply(ctx, &Write{
+		Change:        plan.Change{SKU: req.SKU, Allowed: checks.Allowed},
+		Key:           r.keyAtAnchor(req.SKU, req.Key, requested.Key),
+		Prepare:       func(ctx context.Context, a *Attempt) error { return r.preparePut(ctx, req, checks, a) },
+		Send:          func(ctx context.Context, a *Attempt) (SKUChangeResult, error) { return r.sendPut(ctx, *requested, a) },
+		MayCreate:     true,
+		LedgerRejects: true,
+		ReadsBack:     true,
+	})
 }
 
-func isOutdatedPlan(rejection *Rejection) bool {
-	return rejection.Code == allocator.CodePreconditionFailed && !rejection.Replayed
-}
-
-// planPut checks a PUT against the current state. anchor is nil unless the request replaces a policy. item is nil if the
-// ledger is going to replay or reject the request.
-func (r *Router) planPut(
-	ctx context.Context, req *PutSKURequest, checks PutChecks,
-) (anchor *allocator.BucketReport, item *PlanItem, err error) {
-	change := &plan.Change{SKU: req.SKU, Policy: new(req.PatchSKURequest), Allowed: checks.Allowed}
-	current, err := r.ReadAtAnchor(ctx, req.SKU)
-	switch {
-	case isRejectedWith(err, allocator.CodeSKUNotFound):
+// preparePut checks a PUT against the state of an attempt, and completes the attempt's change.
+func (r *Router) preparePut(ctx context.Context, req *PutSKURequest, checks PutChecks, a *Attempt) error {
+	if err := r.checkPolicy(ctx, &req.PatchSKURequest); err != nil {
+		return err
+	}
+	complete := req.PutSKURequest
+	if a.Before == nil {
 		if req.OnHand != nil {
-			change.InitialUnits = *req.OnHand
+			a.Change.InitialUnits = *req.OnHand
 		}
-		item = &PlanItem{Change: change}
-		return nil, item, r.checkSingleChange(ctx, *item)
-	case err != nil:
-		return nil, nil, err
-	case req.OnHand != nil, req.IfNoneMatch, req.IfMatch != 0 && req.IfMatch != current.Policy.PublicVersion():
-		return nil, nil, nil
-	case req.Tracked != nil && *req.Tracked == current.Policy.Untracked:
-		return nil, nil, nil
+		a.Change.Policy = &complete.PatchSKURequest
+		return nil
 	}
-	item = &PlanItem{r.AnchorState(&current), change}
-	change.Policy.Tracked = item.Before.Settings.Tracked // A PUT cannot change this field.
-	if checks.NamesField != nil {
-		err = plan.CheckReplacement(item.Before, change.Policy, checks.NamesField, api.TimeOf(r.logTime()))
+	complete.Tracked = a.Before.Settings.Tracked
+	needsOtherTracking := req.Tracked != nil && *req.Tracked != *complete.Tracked || len(req.Components) > 0 && !*complete.Tracked
+	a.CannotSucceed = req.OnHand != nil || req.IfNoneMatch || a.requireVersion(req.IfMatch) != nil || needsOtherTracking
+	if a.CannotSucceed {
+		return nil
 	}
-	if err == nil {
-		err = r.checkSingleChange(ctx, *item)
+	if errs := complete.Validate(); len(errs) > 0 { // The request may set a field that an untracked SKU cannot have.
+		return &Invalid{errs}
 	}
-	return &current, item, err
+	a.Change.Policy = &complete.PatchSKURequest
+	if checks.NamesField == nil {
+		return nil
+	}
+	return plan.CheckReplacement(a.Before, a.Change.Policy, checks.NamesField, api.TimeOf(r.logTime()))
+}
+
+// sendPut sends the command of a PUT.
+func (r *Router) sendPut(ctx context.Context, cmd allocator.PutSKU, a *Attempt) (res SKUChangeResult, err error) {
+	// The fingerprint describes only the request, so it does not include the value that the SKU keeps.
+	if planned := a.Change.Policy; planned != nil && !api.IsTracked(planned.Tracked) {
+		cmd.Policy.Untracked = true
+	}
+	r.requirePlannedState(&cmd, a)
+	failsOwnCondition := cmd.IfNoneMatch && a.Before != nil || cmd.IfMatch != 0 && cmd.IfMatch != a.Version
+	if failsOwnCondition || cmd.PlannedVersion == 0 && !cmd.PlannedAbsent { // A conflict is then the response.
+		res, err = r.proposePut(ctx, &cmd)
+	} else {
+		res, err = r.proposePlannedPolicy(ctx, a, &cmd)
+	}
+	res.Put = &cmd
+	return res, err
+}
+
+// requirePlannedState makes the command of a client's PUT or PATCH require the state of an attempt, and spare a policy that it does
+// not change. IfMatch and IfNoneMatch cannot do that, because the ledger stores their conflicts under the key.
+func (r *core) requirePlannedState(cmd *allocator.PutSKU, a *Attempt) {
+	cmd.PlannedVersion = a.Version
+	if r.members.Cluster().Format >= format.PlannedPuts {
+		cmd.PlannedAbsent = a.Version == 0
+		cmd.OnlyIfChanged = true
+	}
 }

@@ -320,13 +320,16 @@ func TestBadCursors(t *testing.T) {
 // TestDeleteAfterSaleEnds checks that a SKU can be deleted once its sale has ended, even if a shard has been idle
 // since before the end.
 func TestDeleteAfterSaleEnds(t *testing.T) {
-	const ends = 10_000
-	r := newFakeCluster(t, 1).router(t)
-	b := allocator.BucketReport{HasBucket: true, IsAnchor: true, LogTime: ends - 5000, Policy: allocator.Policy{SaleEnds: ends}}
-	for at, want := range map[int64]bool{ends - 1: false, ends: true} {
-		s := Stock{SKUReadResult: shardrpc.SKUReadResult{Cut: allocator.Cut{b}}, Anchor: &b, AsOf: time.UnixMilli(at)}
-		if err := r.CheckDeletion(&s, nil, func() error { return nil }); (err == nil) != want {
-			t.Errorf("at time %d, the check returned %v, want deletable = %v", at, err, want)
-		}
+	c := newFakeCluster(t, 1)
+	r := c.router(t)
+	ends := c.LogTime + 5000
+	mustCreateSKU(t, r, "lamp", 1, func(p *api.PatchSKURequest) { p.SaleEndsAt = api.Time(ends) })
+	c.LogTime = ends - 1
+	if _, err := r.DeleteSKU(t.Context(), &DeleteRequest{SKU: "lamp"}); !isRejectedWith(err, allocator.CodeSKUOnSale) {
+		t.Errorf("just before the end, the deletion returned %v, want %s", err, allocator.CodeSKUOnSale)
+	}
+	c.LogTime = ends
+	if _, err := r.DeleteSKU(t.Context(), &DeleteRequest{SKU: "lamp"}); err != nil {
+		t.Errorf("at the end, the deletion returned %v, want success", err)
 	}
 }

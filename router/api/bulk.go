@@ -234,4 +234,7 @@ type OpeningCheck struct {
 	OldWaitlist string `json:"old_waitlist,omitempty"`
 	// SideEffects lists results that may not be intended. It is independent of the other fields.
 	SideEffects *SideEffects `json:"side_effects,omitzero"`
+	// Emergency is true if the change is an emergency action, which should not wait for a confirmation. The other fields can
+	// then be incomplete. Only POST /v1/bulk/check sets it.
+	Emergency bool `json:"emergency,omitzero"`
 }

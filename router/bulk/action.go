@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/plan"
@@ -130,7 +129,7 @@ func checkShipmentOfNamedSKU(sku string, components []api.Component, selection [
 	if len(missing) == 0 {
 		return nil
 	}
-	return codedError(allocator.CodeSKUHasComponents, plan.ExplainNoEffectOnBundle(sku, missing, plan.SoldUnits))
+	return &plan.NoEffectOnBundle{SKU: sku, Components: missing, Subject: plan.SoldUnits}
 }
 
 func (a shipAction) apply(ctx context.Context, t *skuTask) error {

@@ -21,8 +21,8 @@ const (
 
 // mayCloseSales reports whether the action can stop buyers from reserving.
 func (a *Action) mayCloseSales() bool {
-	rules, _ := ParseRules(a.Rules) // The first attempt has validated them.
-	return a.pauses() || rules.Sets("sale_starts_at", "sale_ends_at")
+	change, _ := a.asChange() // The first attempt has validated the rules.
+	return change.MayCloseSale()
 }
 
 // isContended reports whether only conflicts have kept the attempt from finishing a SKU.

@@ -2,11 +2,9 @@ package bulk
 
 import (
 	"context"
-	"slices"
 
 	"stockade/allocator"
 	"stockade/router"
-	"stockade/router/api"
 	"stockade/router/plan"
 )
 
@@ -14,45 +12,28 @@ import (
 // more reads would leave the leaders too little time for sales.
 const maxConcurrentDeletes = 64
 
-// bundleIndex contains the components of each bundle.
-type bundleIndex map[string][]api.Component
-
-// readBundlesIfDeleting returns the bundles of the cluster, or nil if none of the tasks may delete its SKU.
-func (j *job) readBundlesIfDeleting(ctx context.Context, tasks []*skuTask) (index bundleIndex, err error) {
-	mayDelete := func(t *skuTask) bool {
-		s := &j.steps[t.index]
-		return j.header.Delete && s.isUnfinished() || s.Row.Creates && s.State != stepReverted
-	}
-	if !slices.ContainsFunc(tasks, mayDelete) {
-		return nil, nil
+// readBundlesIfDeleting returns the bundles that contain a SKU that one of the tasks may delete.
+func (j *job) readBundlesIfDeleting(ctx context.Context, tasks []*skuTask) (bundles router.Bundles, err error) {
+	var deletable []string
+	for _, t := range tasks {
+		if s := &j.steps[t.index]; j.header.Delete && s.isUnfinished() || s.Row.Creates && s.State != stepReverted {
+			deletable = append(deletable, t.sku)
+		}
 	}
 	err = router.Retry(ctx, func() (err error) {
-		index, err = j.router.ComponentsByBundle(ctx)
+		bundles, err = j.router.BundlesContaining(ctx, deletable)
 		return err
 	})
-	return index, err
+	return bundles, err
 }
 
 // readAndClaimBundles is like readBundlesIfDeleting, and also claims the memory for the bundles.
-func (j *job) readAndClaimBundles(ctx context.Context, tasks []*skuTask) (bundleIndex, error) {
+func (j *job) readAndClaimBundles(ctx context.Context, tasks []*skuTask) (router.Bundles, error) {
 	bundles, err := j.readBundlesIfDeleting(ctx, tasks)
 	if err != nil {
 		return nil, err
 	}
 	return bundles, j.memory.addBundles(bundles)
-}
-
-// bundleByComponent returns for each component the first bundle, by name, that contains it.
-func (index bundleIndex) bundleByComponent() map[string]string {
-	bundles := make(map[string]string)
-	for bundle, components := range index {
-		for _, c := range components {
-			if other, known := bundles[c.SKU]; !known || bundle < other {
-				bundles[c.SKU] = bundle
-			}
-		}
-	}
-	return bundles
 }
 
 // deleter deletes the SKUs of one round. It reads the bundles once for all of them, and is safe for concurrent use.
@@ -70,7 +51,7 @@ func (j *job) newDeleter(ctx context.Context, round []*skuTask) deleter {
 		router:            j.router,
 		allowed:           j.allowed,
 		slots:             make(chan struct{}, maxConcurrentDeletes),
-		bundleByComponent: bundles.bundleByComponent(),
+		bundleByComponent: bundles.ByComponent(),
 		bundlesErr:        err,
 	}
 }
@@ -83,18 +64,13 @@ func (d deleter) deleteIf(ctx context.Context, sku string, check func(stock *rou
 	}
 	d.slots <- struct{}{}
 	defer func() { <-d.slots }()
-	return d.router.DeleteSKUIf(ctx, sku, func(stock *router.Stock) error {
-		bundle := d.bundleByComponent[sku]
-		if err := check(stock, bundle); err != nil {
-			return err
-		}
-		return d.router.CheckDeletion(stock, d.allowed, func() error {
-			if bundle == "" {
-				return nil
-			}
-			return &router.ComponentInUse{SKU: stock.Anchor.SKU, Bundle: allocator.SKU(bundle)}
-		})
+	_, err := d.router.DeleteSKU(ctx, &router.DeleteRequest{
+		SKU:               sku,
+		Allowed:           d.allowed,
+		BundleByComponent: d.bundleByComponent,
+		Check:             func(stock *router.Stock) error { return check(stock, d.bundleByComponent[sku]) },
 	})
+	return err
 }
 
 // deleteAction deletes SKUs. A retry does not delete a SKU that was created again under the same name.

@@ -1,6 +1,9 @@
 package bulk
 
-import "stockade/router/api"
+import (
+	"stockade/router"
+	"stockade/router/api"
+)
 
 // The memory of a bulk change depends on its selection rather than on the size of its request. A request claims that
 // memory before it changes any SKU.
@@ -58,8 +61,8 @@ func (m *Memory) addEntry(e *jobEntry) error {
 	return m.AddSKUs(e.SKUs)
 }
 
-// addBundles claims the memory for the bundles of the cluster, of which each round reads another copy.
-func (m *Memory) addBundles(bundles bundleIndex) error {
+// addBundles claims the memory for the bundles that contain the selected SKUs, of which each round reads another copy.
+func (m *Memory) addBundles(bundles router.Bundles) error {
 	bytes := 0
 	for bundle, components := range bundles {
 		for _, component := range components {

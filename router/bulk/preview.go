@@ -24,18 +24,18 @@ type Preview struct {
 	// UnknownExclusions returns the excluded names that no SKU has. It may be nil.
 	UnknownExclusions func(context.Context) ([]string, error)
 
-	rules     policy.Patch
+	change    plan.Change // The change of every SKU, without the name.
 	now       api.Time
 	selection []string // It is sorted.
 	isCheck   bool     // A selection of one name that does not exist is planned as the PUT that creates the SKU.
 
-	summary      plan.Summary
-	shipments    *api.ShipmentReport
-	short        shortfalls
-	rejected     []rejectedSKU     // Only the dry run of a deletion or a shipment has them.
-	opensEarlier bool              // The rules admit the buyers of some SKU earlier than before.
-	keptBundles  map[string]string // For each component, a bundle that is not selected. It is nil until a deletion needs it.
-	readErr      error             // The error of a read that no objection needed. The notes are then incomplete.
+	summary     plan.Summary
+	shipments   *api.ShipmentReport
+	short       shortfalls
+	rejected    []rejectedSKU // Only a dry run has them.
+	isEmergency bool          // The change is an emergency action, unless a SKU that has not been planned yet shows otherwise.
+	stockErr    error         // The error of a read of all shards. The later rounds read only the anchor shards.
+	readErr     error         // The error of a read that has left the rejections or the notes incomplete.
 }
 
 // rejectedSKU is a SKU that the change is going to reject.
@@ -44,111 +44,78 @@ type rejectedSKU struct {
 	err  error
 }
 
-// These are the policy fields that the planner's objections and notes depend on.
-var (
-	scheduleFields = []string{"sale_starts_at", "draw_seconds", "sale_ends_at"}
-	openingFields  = append([]string{"require_token"}, scheduleFields...)
-	plannedFields  = append([]string{"limit_group", "max_per_buyer"}, openingFields...)
-)
-
-// Plan plans the change of the selected SKUs. It returns an error if the rules are invalid, or if an objection depends on a read that
-// has failed.
+// Plan plans the change of the selected SKUs. It returns an error if the rules are invalid, or if the planner requires a state that
+// cannot be read.
 func (p *Preview) Plan(ctx context.Context, skus []string) (err error) {
-	if p.rules, err = ParseRules(p.Action.Rules); err != nil {
+	if p.change, err = p.Action.asChange(); err != nil {
 		return err
 	}
+	p.change.Allowed = p.Allowed
+	p.selection = skus
 	p.now = api.TimeOf(p.Router.LogTime())
+	p.isEmergency = p.change.IsEmergency(p.now)
 	p.summary.IsPreview = p.IsDryRun
 	p.short = make(shortfalls)
-	if p.needsStates() {
-		if err := p.planSKUs(ctx, skus); err != nil {
+	predictsRejections := p.IsDryRun && !p.isCheck
+	if predictsRejections || p.change.Need(p.now) != plan.StateUnneeded {
+		if err := p.planSKUs(ctx); err != nil {
 			return err
 		}
 	}
 	return p.checkExclusions(ctx)
 }
 
-func (p *Preview) planSKUs(ctx context.Context, skus []string) error {
-	p.selection = skus
-	for round := range slices.Chunk(skus, skusPerRound) {
+// asChange returns the planner's form of the action, without a SKU.
+func (a *Action) asChange() (change plan.Change, err error) {
+	change = plan.Change{Paused: a.Paused, Delete: a.Delete}
+	switch {
+	case a.Rules != "":
+		change.Rules = new(policy.Patch)
+		*change.Rules, err = ParseRules(a.Rules)
+	case a.Delta != 0:
+		change.Movement = &plan.Movement{Delta: a.Delta, HappenedAt: a.HappenedAt, AllowNegative: a.AllowNegative, IsDelivery: a.Delta > 0}
+	case a.SoldBefore != 0:
+		change.Shipment = &plan.Shipment{HappenedAt: a.HappenedAt}
+	}
+	return change, err
+}
+
+func (p *Preview) planSKUs(ctx context.Context) error {
+	for round := range slices.Chunk(p.selection, skusPerRound) {
 		if err := p.planRound(ctx, round); err != nil {
 			p.readErr = err
-			return p.errorIfNeeded(err)
+			// An emergency action still reaches the SKUs of the other shards. The dry run of a delivery says that it could not
+			// check the counts, so that the console can ask for a time instead.
+			if p.isEmergency || p.IsDryRun && p.Action.Delta > 0 {
+				return nil
+			}
+			return err
 		}
 	}
 	objections, err := p.Router.CheckGroupSpellings(ctx, &p.summary.Groups)
 	p.summary.AddObjections(objections)
-	if err == nil && (p.IsDryRun || p.readErr == nil) {
+	if err == nil && (p.stockErr == nil || p.IsDryRun && !p.isEmergency) {
 		p.summary.Divergence = plan.SummarizeDivergences(p.Router.FindDivergences(ctx, &p.summary.Groups))
 	}
 	return err
 }
 
-// Check is Plan for POST /v1/bulk/check, whose response has no field for an incomplete result. It therefore fails if a read has
-// failed, unless the rules let no buyer reserve.
+// Check is Plan for POST /v1/bulk/check, whose response has no field for an incomplete result. It therefore fails if its notes are
+// incomplete, unless the change is an emergency action.
 func (p *Preview) Check(ctx context.Context, skus []string) (api.OpeningCheck, error) {
 	p.IsDryRun = true
 	p.isCheck = true
 	err := p.Plan(ctx, skus)
+	if err == nil && !p.isEmergency {
+		err = p.readErr
+	}
 	check := p.summary.OpeningCheck()
-	switch {
-	case err != nil || p.readErr == nil:
-		return check, err
-	case p.Action.Rules == "" || p.rules.Sets(openingFields...):
-		return check, p.readErr
-	}
-	check.Divergence = plan.GroupsNotCompared
-	return check, nil
-}
-
-// isEmergency reports whether the action is a pause, a loss or a shipment, or only ends or postpones sales. Such an action must
-// work while a shard is unreachable. A start in the future counts as a postponement until a SKU shows otherwise.
-func (p *Preview) isEmergency() bool {
-	a := &p.Action
-	removesDraw := p.rules.Sets("draw_seconds") && p.rules.Values.DrawSeconds == 0
-	postpones := p.rules.Values.SaleStartsAt > p.now && p.setsOnlySchedule() && !removesDraw && !p.opensEarlier
-	return a.pauses() || a.Delta < 0 || a.SoldBefore != 0 || p.endsSales() || postpones
-}
-
-func (p *Preview) endsSales() bool {
-	end := p.rules.Values.SaleEndsAt
-	return end != 0 && end <= p.now && p.setsOnlySchedule()
-}
-
-func (p *Preview) setsOnlySchedule() bool {
-	return !slices.ContainsFunc(p.rules.Names, func(name string) bool { return !slices.Contains(scheduleFields, name) })
-}
-
-// needsStates reports whether the planner can find anything that the caller needs.
-func (p *Preview) needsStates() bool {
-	if p.Action.Rules == "" {
-		return !p.Action.pauses()
-	}
-	return p.rules.Sets(plannedFields...) && (p.IsDryRun || !p.endsSales())
-}
-
-// errorIfNeeded returns the error of a read, unless the action can continue without it. The rounds of the change check each SKU
-// again, so an emergency action then reaches the SKUs of the other shards.
-func (p *Preview) errorIfNeeded(err error) error {
-	rules := &p.rules.Values
-	for code, isPossible := range map[string]bool{
-		api.ObjectionSoldUnits:         p.Action.Delete,
-		api.ObjectionInterruptedDraw:   p.Action.resumes(),
-		api.ObjectionStartInPast:       plan.IsStartInPast(rules.SaleStartsAt, p.now),
-		api.ObjectionOldWaitlist:       rules.SaleStartsAt > p.now || rules.DrawSeconds != 0,
-		api.ObjectionSimilarLimitGroup: rules.LimitGroup != "",
-		// The dry run of a delivery says that it could not check the counts, so that the console can ask for a time instead.
-		api.ObjectionMayBeCounted: p.Action.Delta > 0 && !p.IsDryRun,
-	} {
-		if isPossible && !p.Allowed.Has(code) && !p.isEmergency() {
-			return err
-		}
-	}
-	return nil
+	check.Emergency = p.isEmergency
+	return check, err
 }
 
 func (p *Preview) checkExclusions(ctx context.Context) error {
-	if p.UnknownExclusions == nil || p.isEmergency() || p.Allowed.Has(api.ObjectionUnknownExclusion) {
+	if p.UnknownExclusions == nil || p.isEmergency || p.Allowed.Has(api.ObjectionUnknownExclusion) {
 		return nil
 	}
 	unknown, err := p.UnknownExclusions(ctx)
@@ -160,29 +127,28 @@ func (p *Preview) checkExclusions(ctx context.Context) error {
 
 // planRound adds some SKUs to the summary.
 func (p *Preview) planRound(ctx context.Context, skus []string) error {
-	stocks, err := p.readStocks(ctx, skus)
+	states, err := p.readStates(ctx, skus)
+	if err == nil && p.change.Delete {
+		err = p.readContainingBundles(ctx, skus, states)
+	}
 	if err != nil {
 		return err
 	}
-	items := make([]router.PlanItem, 0, len(stocks))
-	for _, stock := range stocks {
-		before := p.Router.StateOf(stock)
-		if change, isValid := p.changeOf(before.SKU, &before.Settings); isValid {
-			items = append(items, router.PlanItem{Before: before, Change: change})
+	items := make([]router.PlanItem, 0, len(skus))
+	for _, sku := range skus {
+		isCreation := p.isCheck && len(p.selection) == 1 && p.change.Rules != nil
+		if states[sku] == nil && !isCreation {
+			p.reject(sku, errSKUNotFound)
+			continue
 		}
-	}
-	if p.isCheck && len(p.selection) == 1 && len(stocks) == 0 && p.Action.Rules != "" {
-		if change, isValid := p.changeOf(skus[0], &api.PatchSKURequest{}); isValid {
-			items = append(items, router.PlanItem{Change: change})
-		}
+		change := p.change
+		change.SKU = sku
+		items = append(items, router.PlanItem{Before: states[sku], Change: &change})
 	}
 	if err := p.readShippedUnits(ctx, items); err != nil {
 		return err
 	}
 	plans, err := p.Router.PlanChanges(ctx, items, p.now)
-	if err == nil && p.keptBundles == nil && p.dependsOnBundles(plans) {
-		err = p.readKeptBundles(ctx)
-	}
 	if err != nil {
 		return err
 	}
@@ -192,71 +158,55 @@ func (p *Preview) planRound(ctx context.Context, skus []string) error {
 	return nil
 }
 
-// dependsOnBundles reports whether a deletion has findings that would differ if a bundle contained the SKU. Only a dry run
-// reports components as rejected, and the rejection of a plan takes precedence.
-func (p *Preview) dependsOnBundles(plans []plan.Plan) bool {
-	return p.Action.Delete && slices.ContainsFunc(plans, func(planned plan.Plan) bool {
-		return planned.DiscardedUnits > 0 || p.IsDryRun && planned.Rejection == nil
-	})
-}
-
-// readKeptBundles finds the components that a deletion leaves, because an unselected bundle contains them.
-func (p *Preview) readKeptBundles(ctx context.Context) error {
-	bundles, err := p.Router.ComponentsByBundle(ctx)
-	if err != nil {
-		return err
-	}
-	maps.DeleteFunc(bundles, func(bundle string, _ []api.Component) bool {
-		_, isSelected := slices.BinarySearch(p.selection, bundle)
-		return isSelected
-	})
-	p.keptBundles = bundleIndex(bundles).bundleByComponent()
-	return nil
-}
-
-// readStocks reads the SKUs that exist. Most objections need only the anchor shards, so it continues with those if another shard
+// readStates reads the SKUs that exist. Most objections need only the anchor shards, so it continues with those if another shard
 // is unreachable.
-func (p *Preview) readStocks(ctx context.Context, skus []string) ([]*router.Stock, error) {
-	var stocks []*router.Stock
-	add := func(stock *router.Stock) { stocks = append(stocks, stock) }
-	if p.readErr == nil {
-		p.readErr = p.read(ctx, p.Router.ForEachStock, skus, add)
-		if p.readErr == nil {
-			return stocks, nil
+func (p *Preview) readStates(ctx context.Context, skus []string) (map[string]*plan.State, error) {
+	states := make(map[string]*plan.State, len(skus))
+	add := func(stock *router.Stock) { states[string(stock.Anchor.SKU)] = p.Router.StateOf(stock) }
+	if p.stockErr == nil {
+		p.stockErr = p.read(ctx, p.Router.ForEachStock, skus, add)
+		if p.stockErr == nil {
+			return states, nil
 		}
 	}
-	stocks = nil
-	err := p.read(ctx, p.Router.ForEachAnchor, skus, add)
-	return stocks, err
+	clear(states)
+	return states, p.read(ctx, p.Router.ForEachAnchor, skus, add)
 }
 
 // read calls a reader of the router. An emergency action waits only briefly for it.
 func (p *Preview) read(
 	ctx context.Context, forEach func(context.Context, []allocator.SKU, func(*router.Stock)) error, skus []string, visit func(*router.Stock),
 ) error {
-	if p.isEmergency() && !p.IsDryRun {
+	if p.isEmergency {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, p.Router.DefaultTimeout()/4)
+		ctx, cancel = context.WithTimeout(ctx, p.Router.OptionalReadTimeout())
 		defer cancel()
 	}
 	return forEach(ctx, router.AsSKUs(skus), visit)
 }
 
-// changeOf returns the planner's form of the action for a SKU with the given policy. isValid is false if the rules do not fit
-// that policy, so that the change is going to reject the SKU.
-func (p *Preview) changeOf(sku string, settings *api.PatchSKURequest) (change *plan.Change, isValid bool) {
-	a := &p.Action
-	change = &plan.Change{SKU: sku, Paused: a.Paused, Delete: a.Delete, Allowed: p.Allowed}
-	switch {
-	case a.Rules != "":
-		change.Policy = new(*settings)
-		return change, applyAndValidate(&p.rules, change.Policy) == nil
-	case a.Delta != 0:
-		change.Movement = &plan.Movement{Delta: a.Delta, HappenedAt: a.HappenedAt, AllowNegative: a.AllowNegative, IsDelivery: a.Delta > 0}
-	case a.SoldBefore != 0:
-		change.Shipment = &plan.Shipment{HappenedAt: a.HappenedAt}
+// readContainingBundles marks the SKUs that a deletion leaves, because a bundle that contains them stays.
+func (p *Preview) readContainingBundles(ctx context.Context, skus []string, states map[string]*plan.State) error {
+	bundles, err := p.Router.BundlesContaining(ctx, skus)
+	if err != nil {
+		return err
 	}
-	return change, true
+	selected, err := p.readStates(ctx, slices.DeleteFunc(slices.Sorted(maps.Keys(bundles)), p.isUnselected))
+	for name, bundle := range selected {
+		if plan.For(bundle, &plan.Change{SKU: name, Delete: true}, plan.Facts{Now: p.now}).Rejection == nil {
+			delete(bundles, name)
+		}
+	}
+	bundleByComponent := bundles.ByComponent()
+	for sku, state := range states {
+		state.ContainingBundle = bundleByComponent[sku]
+	}
+	return err
+}
+
+func (p *Preview) isUnselected(sku string) bool {
+	_, isSelected := slices.BinarySearch(p.selection, sku)
+	return !isSelected
 }
 
 // readShippedUnits completes the shipments of a dry run with the units that the shards would ship.
@@ -265,6 +215,7 @@ func (p *Preview) readShippedUnits(ctx context.Context, items []router.PlanItem)
 	var names []allocator.SKU
 	for _, item := range items {
 		if p.showsShipment(item.Change, item.Before) {
+			item.Change.Shipment = new(*item.Change.Shipment) // The items share the original.
 			shipments = append(shipments, item.Change.Shipment)
 			names = append(names, allocator.SKU(item.Change.SKU))
 		}
@@ -290,15 +241,21 @@ func (p *Preview) showsShipment(change *plan.Change, before *plan.State) bool {
 
 func (p *Preview) add(planned *plan.Plan) {
 	sku := planned.Change.SKU
-	if err := p.rejectionOf(planned); err != nil && p.IsDryRun {
-		p.rejected = append(p.rejected, rejectedSKU{sku, err})
+	switch {
+	case planned.Rejection != nil && p.change.Delete:
+		p.reject(sku, notDeletableError(sku, router.PlanError(planned)))
+	case planned.Rejection != nil:
+		p.reject(sku, router.PlanError(planned))
+	case p.change.Shipment != nil && p.NamesSKUs:
+		p.reject(sku, checkShipmentOfNamedSKU(sku, planned.Before.Settings.Components, p.selection))
 	}
-	if p.keptBundles[sku] != "" { // The SKU stays, so it raises no objection.
-		return
+	if p.change.Delete && planned.Before.ContainingBundle != "" && p.isUnselected(planned.Before.ContainingBundle) {
+		return // The SKU stays even if the user pauses the selection first, so the summary omits its sold units.
 	}
 	p.summary.Add(planned)
-	if planned.Change.Policy != nil && planned.Before != nil && !planned.ClosesOrPostponesSale() {
-		p.opensEarlier = true
+	p.isEmergency = p.isEmergency && (planned.IsEmergency || planned.Rejection != nil)
+	if planned.WantsStock {
+		p.readErr = p.stockErr
 	}
 	if p.showsShipment(planned.Change, planned.Before) {
 		p.shipments = plan.WithShipment(p.shipments, planned.StockAfterShipment())
@@ -308,17 +265,11 @@ func (p *Preview) add(planned *plan.Plan) {
 	}
 }
 
-// rejectionOf returns the error with which a deletion or a shipment is going to reject a SKU, or nil.
-func (p *Preview) rejectionOf(planned *plan.Plan) error {
-	switch sku := planned.Change.SKU; {
-	case p.Action.Delete && planned.Rejection != nil:
-		return notDeletableError(sku, router.PlanError(planned))
-	case p.keptBundles[sku] != "":
-		return &router.ComponentInUse{SKU: allocator.SKU(sku), Bundle: allocator.SKU(p.keptBundles[sku])}
-	case p.Action.SoldBefore != 0 && p.NamesSKUs:
-		return checkShipmentOfNamedSKU(sku, planned.Before.Settings.Components, p.selection)
+// reject records the error of a SKU for a dry run, unless the error is nil. The change itself finds its rejections in its rounds.
+func (p *Preview) reject(sku string, err error) {
+	if err != nil && p.IsDryRun {
+		p.rejected = append(p.rejected, rejectedSKU{sku, err})
 	}
-	return nil
 }
 
 // Report adds the findings to the result. The change itself reports its shortfalls when it has caused them.
@@ -342,6 +293,10 @@ func (p *Preview) uncheckedQuestion() string {
 		return "which stock this change leaves"
 	case a.Delta != 0:
 		return "whether these SKUs were counted recently"
+	case a.pauses():
+		return "whether all of these SKUs exist"
+	case p.change.Rules != nil && p.change.Rules.Sets("safety_stock"):
+		return "whether enough units are available for the safety stock"
 	}
 	return "whether this change admits waiting buyers"
 }

@@ -27,10 +27,9 @@ func TestEmergencyActions(t *testing.T) {
 		{Action{SoldBefore: now}, true},
 		{Action{Delete: true}, false},
 	} {
-		rules, err := ParseRules(tt.action.Rules)
-		preview := Preview{Action: tt.action, rules: rules, now: now}
-		if got := preview.isEmergency(); err != nil || got != tt.want {
-			t.Errorf("isEmergency of %+v returned %v with the error %v, want %v", tt.action, got, err, tt.want)
+		change, err := tt.action.asChange()
+		if got := change.IsEmergency(now); err != nil || got != tt.want {
+			t.Errorf("IsEmergency of %+v returned %v with the error %v, want %v", tt.action, got, err, tt.want)
 		}
 	}
 }

@@ -50,6 +50,10 @@ func plainDetail(sku string, err error) string {
 	case allocator.CodeSKUNotFound:
 		return "SKU " + sku + " does not exist. It may have been deleted."
 	case allocator.CodeTooFewAvailableToRemove:
+		if rejection.IsForSafetyStock {
+			return fmt.Sprintf("SKU %s has too few available units for this safety stock: %d more needed, %d available. "+
+				"Set a lower safety stock, or restock the SKU first.", sku, rejection.Requested, rejection.Available)
+		}
 		return fmt.Sprintf("SKU %s has too few available units: %d needed, %d available. Use a smaller quantity. "+
 			"If you are recording lost units, select only this SKU, and choose to remove them even if too few are available.",
 			sku, rejection.Requested, rejection.Available)

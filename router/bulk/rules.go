@@ -135,7 +135,7 @@ func applyAndValidate(rules *policy.Patch, settings *api.PatchSKURequest) error 
 
 // validatePolicy returns a *router.Invalid if the fields of a complete policy contradict each other.
 func validatePolicy(settings *api.PatchSKURequest) error {
-	if errs := append(settings.Validate(), settings.ValidateDraw()...); len(errs) > 0 {
+	if errs := plan.ValidatePolicy(settings); len(errs) > 0 {
 		return &router.Invalid{Errors: errs}
 	}
 	return nil

@@ -162,7 +162,7 @@ func (j *job) reportRound(ctx context.Context, round []*skuTask, progress *Progr
 
 // splitIntoRounds divides tasks into rounds. The given bundles have earlier rounds of their own, because a component
 // cannot be deleted while a bundle contains it.
-func splitIntoRounds(tasks []*skuTask, existingBundles bundleIndex) [][]*skuTask {
+func splitIntoRounds(tasks []*skuTask, existingBundles router.Bundles) [][]*skuTask {
 	var bundles, others []*skuTask
 	for _, t := range tasks {
 		if existingBundles[t.sku] != nil {

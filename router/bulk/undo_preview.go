@@ -54,8 +54,8 @@ type undoPreview struct {
 	summary  plan.Summary
 	// needsStock is false for the undo of a pause or a resume, whose objection needs only the anchor shards.
 	needsStock bool
-	lacksStock bool        // Only the anchor shards have responded.
-	bundles    bundleIndex // The bundles after the rounds so far. It is nil if the undo deletes no SKU.
+	lacksStock bool           // Only the anchor shards have responded.
+	bundles    router.Bundles // The bundles of the SKUs that the undo may delete, after the rounds so far.
 }
 
 func newUndoPreview(r *router.Router, action *Action, allowed plan.Allowed, skus []string, progress *Progress) *undoPreview {
@@ -132,7 +132,7 @@ func (p *undoPreview) readReversals(ctx context.Context, skus []string) (map[str
 		return p.router.ForEachAnchor(ctx, router.AsSKUs(skus), add)
 	})
 	reversals := make(map[string]*reversal, len(stocks))
-	bundleByComponent := p.bundles.bundleByComponent()
+	bundleByComponent := p.bundles.ByComponent()
 	for _, stock := range stocks {
 		sku := string(stock.Anchor.SKU)
 		change := plan.Change{SKU: sku, IsUndo: true, Allowed: p.allowed}
@@ -176,17 +176,20 @@ func addUnitsOnSale(total *api.GoesOnSale, sku api.UnitsOnSale) {
 }
 
 // CheckUndo plans an undo that is about to start, and adds the notes to its result. It returns a *router.Objected if the undo may not
-// run. Only the undo of a pause can meet an objection, so a failed read prevents no other undo.
+// run. A failed read is an error only if the planner requires the state.
 func CheckUndo(ctx context.Context, change Change, action *Action, allowed plan.Allowed, progress *Progress) error {
-	rules, _ := ParseRules(action.Rules) // The change has validated them.
-	if !action.pauses() && !action.Import && !rules.Sets(plannedFields...) {
+	if action.Delta != 0 || action.resumes() { // Such an undo opens no sale, so its result has no notes.
 		return nil
+	}
+	undo := plan.Change{IsUndo: true, Allowed: allowed}
+	if action.pauses() {
+		undo.Paused = new(false)
 	}
 	preview := &Progress{OnChange: func(string, api.MergePatch, api.MergePatch) {}, OnUnknownOutcome: func(string) {}, OnRound: func() {}}
 	err := change.PreviewUndo(ctx, allowed, preview)
 	found := &preview.Result
 	switch {
-	case err != nil && action.pauses() && !allowed.Has(api.ObjectionInterruptedDraw):
+	case err != nil && undo.Need(0) == plan.StateRequired: // The need of an undo does not depend on the time.
 		return err
 	case found.Objections != nil:
 		return &router.Objected{Objections: found.Objections}

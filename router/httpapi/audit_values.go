@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"reflect"
 	"slices"
 	"strconv"
 
@@ -56,7 +55,7 @@ func sortedJSONObject(fields map[string]json.RawMessage) any {
 // readSKUForAudit reads the SKU of the request's path from its anchor shard. It returns nil if the SKU does not exist or
 // cannot be read in time, because a failed read must not prevent the change.
 func (c *call) readSKUForAudit() *allocator.BucketReport {
-	ctx, cancel := context.WithTimeout(c.ctx, c.readBackTimeout())
+	ctx, cancel := context.WithTimeout(c.ctx, c.Router.OptionalReadTimeout())
 	defer cancel()
 	anchor, err := c.Router.ReadAtAnchor(ctx, c.pathArgs[0])
 	if err != nil {
@@ -109,43 +108,33 @@ func (c *call) noteDeletion(deleted *allocator.BucketReport) {
 	}
 }
 
-// notePut records what a PUT has changed. Readers take new values without old ones for a creation, so a replacement has at
-// least the old version.
-func (c *call) notePut(result *router.SKUChangeResult, err error) {
+// notePolicy records what a PUT or a PATCH has changed. Readers take new values without old ones for a creation, so a replacement
+// has at least the old version.
+func (c *call) notePolicy(result *router.SKUChangeResult, err error) {
 	switch {
 	case err != nil || result.Replayed: // The result does not show which version the request has stored.
 		c.record.auditDetail = json.RawMessage(bytes.Clone(c.body.Bytes()))
 	case result.Created:
 		c.noteValues(nil, skuState{OnHand: int64(max(0, result.Put.OnHand)), skuSettings: settingsSetBy(result.Put, result.Version)})
-	case result.Previous != nil:
-		c.noteValues(settingsOf(result.Previous), settingsSetBy(result.Put, result.Version))
-	default:
+	case result.Previous == nil: // Before format 13, a creation can replace a SKU that another request has just created.
 		c.noteValues(map[string]uint64{"version": result.Version - 1}, settingsSetBy(result.Put, result.Version))
+	case result.KeptVersion():
+		c.noteNoEffect()
+	default:
+		c.noteValues(settingsOf(result.Previous), settingsSetBy(result.Put, result.Version))
 	}
 }
 
-// notePatch records what a PATCH has changed.
-func (c *call) notePatch(result *router.SKUChangeResult, err error) {
-	if err != nil || result.Replayed {
-		c.record.auditDetail = json.RawMessage(bytes.Clone(c.body.Bytes()))
-		return
-	}
-	previous := settingsOf(result.Previous)
-	c.noteValues(previous, settingsSetBy(result.Put, previous.Version+1))
-	changesOnlyVersion := reflect.DeepEqual(previous, settingsSetBy(result.Put, previous.Version))
-	c.markIfRetry(changesOnlyVersion)
-}
-
-// notePause records what a pause or resume has changed. readVersion is the version that the SKU had before the request.
-func (c *call) notePause(readVersion uint64, paused bool, result *router.SKUChangeResult) {
+// notePause records what a pause or a resume has changed. hasChanged says that the request's own command has made the change.
+func (c *call) notePause(result *router.SKUChangeResult, hasChanged, paused bool) {
 	type pauseState struct {
 		Paused  bool   `json:"paused"`
 		Version uint64 `json:"version"`
 	}
 	switch {
-	case result.Previous != nil:
-		c.noteValues(pauseState{!paused, result.Previous.Policy.PublicVersion()}, pauseState{paused, result.Version})
-	case readVersion == result.Version:
+	case hasChanged:
+		c.noteValues(pauseState{!paused, result.Version - 1}, pauseState{paused, result.Version})
+	case result.KeptVersion():
 		c.noteNoEffect()
 	}
 }

@@ -93,19 +93,19 @@ func TestResumingAllSalesReadsNoFutureDraw(t *testing.T) {
 	}
 }
 
-func TestDeletionListsBundlesOnlyIfTheyMatter(t *testing.T) {
+func TestDeletionReadsNoUnrelatedBundle(t *testing.T) {
 	h := newHarness(t)
+	h.createSKU("cup", 1)
 	h.do("PUT", "/v1/skus/kit", `{"components":[{"sku":"demo","quantity":1}]}`).wantStatus(http.StatusCreated)
-	wantLists := func(what, query string, want int) {
-		t.Helper()
-		if lists := h.countListedSKUs(func() { h.postBulk(query, `{"skus":["mug"],"delete":true}`) }); lists != want {
-			t.Errorf("%s listed the bundle %d times, want %d", what, lists, want)
-		}
+	h.postBulk("", `{"all":true,"paused":true}`)
+	listed := h.countListedSKUs(func() {
+		h.postBulk("?dry_run=1", `{"skus":["mug"],"delete":true}`)
+		h.wantCounts("the deletion", bulkCounts(h.postBulk("", `{"skus":["mug"],"delete":true}`)), 1, 0, 0)
+		h.do("DELETE", "/v1/skus/cup", "").wantStatus(http.StatusNoContent)
+	})
+	if listed != 0 {
+		t.Errorf("the deletions listed %d SKUs, want none", listed)
 	}
-	wantLists("the dry run for a SKU on sale", "?dry_run=1", 0)
-	h.postBulk("", `{"skus":["mug"],"paused":true}`)
-	wantLists("the dry run for a paused SKU", "?dry_run=1", 1)
-	wantLists("the deletion", "", 2) // It orders the rounds, and then checks its only round.
 }
 
 // TestAllocationsOfRejectedSKUs compares previews that reject every SKU with similar ones that reject none.

@@ -35,6 +35,7 @@ import (
 	"stockade/router/console"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/problems"
+	"stockade/router/plan"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 	"stockade/tests/harness/fakeshards"
@@ -55,6 +56,8 @@ type harness struct {
 
 	injectedErr error // If injectedErr is set, handlers return it without running.
 	injectPanic bool  // If injectPanic is set, handlers panic without running.
+
+	trialRule func(*plan.Plan) // The planner applies this rule besides its own.
 
 	lastTimeoutNanos atomic.Int64 // Some tests send requests concurrently.
 }
@@ -148,7 +151,7 @@ func newHarnessInFormat(t testing.TB, version format.Version) *harness {
 	t.Helper()
 	h := &harness{
 		t: t, shards: fakeshards.New(t, shardCount, version), members: newFakeMembers(),
-		reg: prometheus.NewRegistry(), log: new(bytes.Buffer),
+		reg: prometheus.NewRegistry(), log: new(bytes.Buffer), trialRule: func(*plan.Plan) {},
 		health: &fakeHealth{started: true, ready: api.Readiness{Ready: true, Shards: []api.ShardReadiness{{Shard: 0, Ready: true}}}},
 	}
 	h.shards.LogTime = fakeNow
@@ -176,6 +179,7 @@ func (h *harness) newRouter(dispatcher *shardrpc.Dispatcher, registry *prometheu
 	return router.New(router.Config{
 		Members: h.members, Dispatcher: dispatcher, Metrics: router.NewMetrics(registry),
 		DefaultTimeout: simtime.Timeout(shardrpc.DefaultTimeout), LogTime: h.shards.Now,
+		TrialRule: func(p *plan.Plan) { h.trialRule(p) },
 	})
 }
 

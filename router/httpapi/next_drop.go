@@ -1,32 +1,29 @@
 package httpapi
 
 import (
-	"cmp"
-
 	"stockade/allocator"
-	"stockade/router/plan"
+	"stockade/router"
+	"stockade/router/api"
 )
 
-// readSKUForLimitReset reads the SKU of the request's path, and checks that the client may reset purchase limits on it.
-// A reset also applies to the other SKUs of its limit group.
-func (c *call) readSKUForLimitReset() (allocator.BucketReport, error) {
-	anchor, err := c.Router.ReadAtAnchor(c.ctx, c.pathArgs[0])
-	if group := anchor.Policy.LimitGroup.String(); err == nil && group != "" {
-		err = c.authorizeLimitGroup(group)
+// resetRequest returns the reset of the SKU in the request's path. A reset also applies to the other SKUs of its limit group, so the
+// client needs access to those too.
+func (c *call) resetRequest() *router.ResetRequest {
+	authorize := func(anchor *allocator.BucketReport) error {
+		if group := anchor.Policy.LimitGroup.String(); group != "" {
+			return c.authorizeLimitGroup(group)
+		}
+		return nil
 	}
-	return anchor, cmp.Or(err, rejectIfBundle(&anchor, plan.BuyerLimits))
+	return &router.ResetRequest{SKU: c.pathArgs[0], Key: c.idempotencyKey, Authorize: authorize}
 }
 
 // resetAllBuyers handles DELETE /v1/skus/{sku}/buyers.
 func resetAllBuyers(c *call, _ *struct{}) error {
-	anchor, err := c.readSKUForLimitReset()
-	if err != nil {
-		return err
+	reset, replayed, err := c.Router.ResetBuyers(c.ctx, c.resetRequest())
+	if reset.LimitGroup != "" {
+		c.record.auditDetail = map[string]string{"limit_group": reset.LimitGroup}
 	}
-	if group := anchor.Policy.LimitGroup.String(); group != "" {
-		c.record.auditDetail = map[string]string{"limit_group": group}
-	}
-	reset, replayed, err := c.Router.ResetBuyers(c.ctx, &anchor, c.idempotencyKey)
 	if replayed {
 		c.markReplay()
 	}
@@ -35,17 +32,14 @@ func resetAllBuyers(c *call, _ *struct{}) error {
 
 // clearWaitlist handles DELETE /v1/skus/{sku}/waitlist.
 func clearWaitlist(c *call, _ *struct{}) error {
-	if err := rejectIfBundle(c.readSKUForAudit(), plan.Waitlists); err != nil {
-		return err
-	}
-	cleared, replayed, err := c.Router.ClearWaitlist(c.ctx, c.pathArgs[0], c.idempotencyKey)
+	result, err := c.Router.ClearWaitlist(c.ctx, c.pathArgs[0], c.idempotencyKey)
 	if err != nil {
 		return err
 	}
-	if replayed {
+	if result.Replayed {
 		c.markReplay()
 	} else {
-		c.record.auditDetail = map[string]int64{"canceled": cleared.Canceled}
+		c.record.auditDetail = map[string]int64{"canceled": result.Cleared}
 	}
-	return c.writeJSONOrFail(&cleared, nil)
+	return c.writeJSONOrFail(&api.ClearedWaitlist{SKU: c.pathArgs[0], Canceled: result.Cleared, Effect: result.Effect}, nil)
 }

@@ -503,27 +503,27 @@ func TestOnlyAPostponementIgnoresAnUnknownExclusion(t *testing.T) {
 	for rules, want := range map[string]int{
 		`"sale_starts_at":"2800-01-01T00:00:00Z"`:                       http.StatusConflict,
 		`"sale_starts_at":"2999-01-01T00:00:00Z","backorder_limit":500`: http.StatusConflict,
-		`"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60`:     http.StatusOK,
+		`"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60`:     http.StatusConflict,
+		`"sale_starts_at":"2999-01-01T00:00:00Z"`:                       http.StatusOK,
 	} {
 		h.do("POST", "/v1/bulk", `{"all":true,"without":["MUG"],"rules":{`+rules+`}}`).wantStatus(want)
 	}
 }
 
-// TestOutageFailsOnlyChangesThatMayMeetAnObjection has the anchor shard of some of the selected SKUs down.
-func TestOutageFailsOnlyChangesThatMayMeetAnObjection(t *testing.T) {
-	for request, want := range map[string]int{
-		` "paused":false`:                                                      http.StatusServiceUnavailable,
-		`interrupted-draw "paused":false`:                                      http.StatusOK,
-		` "rules":{"limit_group":null}`:                                        http.StatusOK,
-		` "rules":{"sale_starts_at":null}`:                                     http.StatusOK,
-		` "rules":{"draw_seconds":30}`:                                         http.StatusServiceUnavailable,
-		` "rules":{"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60}`: http.StatusOK,
+// TestOutageFailsAllButEmergencyActions has the anchor shard of one of the selected SKUs down. An objection to that SKU would have to
+// reject the whole change.
+func TestOutageFailsAllButEmergencyActions(t *testing.T) {
+	for action, want := range map[string]int{
+		`"paused":false`:                  http.StatusServiceUnavailable,
+		`"rules":{"sale_starts_at":null}`: http.StatusServiceUnavailable,
+		`"rules":{"draw_seconds":30}`:     http.StatusServiceUnavailable,
+		`"paused":true`:                   http.StatusOK,
+		`"rules":{"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60}`: http.StatusOK,
 	} {
 		simtime.Test(t, func(t *testing.T) {
 			h := newDrawHarness(t)
 			h.shards.SetDown(h.shards.Leader(allocator.AnchorShard("shoe-41", shardCount)), true)
-			allow, action, _ := strings.Cut(request, " ")
-			h.do("POST", "/v1/bulk?allow="+allowOrNone(allow), `{"skus":["mug","shoe-41"],`+action+`}`).wantStatus(want)
+			h.do("POST", "/v1/bulk", `{"skus":["mug","shoe-41"],`+action+`}`).wantStatus(want)
 		})
 	}
 }

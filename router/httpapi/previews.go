@@ -9,9 +9,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/bulk"
-	"stockade/router/httpapi/problems"
 	"stockade/router/plan"
-	"stockade/router/warnings"
 )
 
 // This file passes requests to the planner, and shows what it finds.
@@ -65,30 +63,6 @@ func (c *call) findUnknownSKUs(ctx context.Context, names []string) ([]string, e
 	return slices.DeleteFunc(readable, func(name string) bool { return exists[name] }), nil
 }
 
-// describePlannedChange returns the warning for a PUT, a PATCH or a resume that has succeeded. The objections did not need the
-// stock, so the notes use the stock that was read afterward, which may be nil. A failed read omits a note.
-func (c *call) describePlannedChange(result *router.SKUChangeResult, stock *router.Stock) string {
-	if result.Planned == nil {
-		return ""
-	}
-	item := *result.Planned
-	if item.Before != nil && stock != nil {
-		item.Before.Stock = stock.PlannedStock()
-	}
-	item.Change.Allowed = api.ObjectionCodes() // No further read is needed for an objection.
-	ctx, cancel := context.WithTimeout(c.ctx, c.readBackTimeout())
-	defer cancel()
-	plans, err := c.Router.PlanChanges(ctx, []router.PlanItem{item}, result.At)
-	if err != nil {
-		return ""
-	}
-	var summary plan.Summary
-	summary.Add(&plans[0])
-	check := summary.OpeningCheck()
-	divergence := plan.SummarizeDivergences(c.Router.FindDivergences(ctx, &summary.Groups))
-	return warnings.Join(check.Warning, check.OldWaitlist, divergence)
-}
-
 // describeMovement returns the warning for a stock movement or a shipment that has succeeded. previous is the SKU before the
 // request, or nil. A replay has its first attempt's time, which may have preceded the last count.
 func (c *call) describeMovement(previous *allocator.BucketReport, change plan.Change, result *router.SKUChangeResult) string {
@@ -99,12 +73,11 @@ func (c *call) describeMovement(previous *allocator.BucketReport, change plan.Ch
 	return p.IncludedInCountWarning(time.UTC)
 }
 
-// rejectIfBundle returns the error for a write that has no effect on a bundle. anchor is nil if the SKU could not be read.
-func rejectIfBundle(anchor *allocator.BucketReport, subject plan.BundleSubject) error {
+// rejectShipmentOfBundle returns the error for a shipment of a bundle. anchor is nil if the SKU could not be read.
+func rejectShipmentOfBundle(anchor *allocator.BucketReport) error {
 	if anchor == nil || !anchor.Policy.IsBundle {
 		return nil
 	}
 	components, _ := router.ComponentsAndMetadata(anchor)
-	detail := plan.ExplainNoEffectOnBundle(string(anchor.SKU), components, subject)
-	return &problems.Error{Code: allocator.CodeSKUHasComponents.String(), Detail: detail}
+	return &plan.NoEffectOnBundle{SKU: string(anchor.SKU), Components: components, Subject: plan.SoldUnits}
 }

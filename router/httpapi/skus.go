@@ -19,10 +19,6 @@ import (
 
 const defaultPageSize = 100
 
-// readBackTimeout returns the time limit for reading a SKU for the response or the audit log of a change. An
-// unreachable shard must not delay the response to a change that has succeeded.
-func (c *call) readBackTimeout() time.Duration { return c.Router.DefaultTimeout() / 4 }
-
 // putSKU handles PUT /v1/skus/{sku}.
 func putSKU(c *call, body *api.PutSKURequest) error {
 	if c.hasIfMatch() && c.ifMatch == 0 && body.OnHand != nil {
@@ -40,8 +36,8 @@ func putSKU(c *call, body *api.PutSKURequest) error {
 	result, err := c.Router.PlanAndPutSKU(c.ctx, &router.PutSKURequest{
 		SKU: c.pathArgs[0], Key: c.idempotencyKey, IfMatch: c.ifMatch, IfNoneMatch: c.ifNoneMatch, PutSKURequest: *body,
 	}, checks)
-	c.notePut(&result, err)
-	return c.finishSaleChange(result, err)
+	c.notePolicy(&result, err)
+	return c.writeChangedSKU(&result, err)
 }
 
 // patchSKU handles PATCH /v1/skus/{sku}. withBody has decoded the body once, to validate it on its own. patchSKU
@@ -55,13 +51,13 @@ func patchSKU(c *call, _ *api.PatchSKURequest) error {
 		SKU: c.pathArgs[0], IfMatch: c.ifMatch, Change: change, Key: c.idempotencyKey, Patch: c.body.Bytes(),
 		Allowed: c.allowed(),
 	})
-	c.notePatch(&result, err)
-	return c.finishSaleChange(result, err)
+	c.notePolicy(&result, err)
+	return c.writeChangedSKU(&result, err)
 }
 
 // deleteSKU handles DELETE /v1/skus/{sku}.
 func deleteSKU(c *call, _ *struct{}) error {
-	deleted, err := c.Router.DeleteSKU(c.ctx, c.pathArgs[0], c.ifMatch, c.allowed())
+	deleted, err := c.Router.DeleteSKU(c.ctx, &router.DeleteRequest{SKU: c.pathArgs[0], IfMatch: c.ifMatch, Allowed: c.allowed()})
 	c.noteDeletion(deleted)
 	return c.writeNoContentOrFail(err)
 }
@@ -146,7 +142,7 @@ func shipSoldUnitsOfSKU(c *call, body *api.ShipSKURequest) error {
 	c.record.auditDetail = body
 	began := c.Router.LogTime()
 	previous := c.readSKUForAudit()
-	if err := rejectIfBundle(previous, plan.SoldUnits); err != nil {
+	if err := rejectShipmentOfBundle(previous); err != nil {
 		return err
 	}
 	units, isPredicted := c.predictShippedUnits(body.SoldBefore)
@@ -164,7 +160,7 @@ func shipSoldUnitsOfSKU(c *call, body *api.ShipSKURequest) error {
 // predictShippedUnits returns the units of the path's SKU that a shipment with the cutoff would ship, because its result
 // does not have them. It returns false if the shards do not respond in time.
 func (c *call) predictShippedUnits(cutoff api.Time) (units int64, ok bool) {
-	ctx, cancel := context.WithTimeout(c.ctx, c.readBackTimeout())
+	ctx, cancel := context.WithTimeout(c.ctx, c.Router.OptionalReadTimeout())
 	defer cancel()
 	bySKU, err := c.Router.PreviewShipments(ctx, []allocator.SKU{allocator.SKU(c.pathArgs[0])}, []allocator.Millis{allocator.Millis(cutoff)})
 	if err != nil {
@@ -175,57 +171,33 @@ func (c *call) predictShippedUnits(cutoff api.Time) (units int64, ok bool) {
 
 // pauseSKU handles POST /v1/skus/{sku}/pause.
 func pauseSKU(c *call, _ *struct{}) error {
-	read := c.readSKUForAudit()
-	result, err := c.Router.Pause(c.ctx, c.pathArgs[0], read)
-	if err == nil && read != nil {
-		c.notePause(read.Policy.PublicVersion(), true, &result)
-	}
-	return c.readBackAndWriteSKU(result, err)
+	result, err := c.Router.Pause(c.ctx, c.pathArgs[0])
+	c.notePause(&result, result.HasPaused, true)
+	return c.writeChangedSKU(&result, err)
 }
 
 // resumeSKU handles POST /v1/skus/{sku}/resume.
 func resumeSKU(c *call, _ *struct{}) error {
 	request := router.ResumeRequest{SKU: c.pathArgs[0], Key: c.idempotencyKey, IfMatch: c.ifMatch, Allowed: c.allowed()}
 	result, err := c.Router.Resume(c.ctx, &request)
-	if result.Planned != nil {
-		c.notePause(result.Planned.Before.Version, false, &result)
-	}
-	return c.finishSaleChange(result, err)
+	c.notePause(&result, result.Previous != nil && result.Previous.Policy.Paused, false)
+	return c.writeChangedSKU(&result, err)
 }
 
-// readBackAndWriteSKU responds with the state of the SKU after a change, or returns the error of the change.
+// readBackAndWriteSKU is writeChangedSKU for a change whose result lacks the stock.
 func (c *call) readBackAndWriteSKU(res router.SKUChangeResult, err error) error {
 	if err == nil {
-		c.writeChangedSKU(&res, c.readBackSKU())
+		res.Stock = c.Router.ReadBack(c.ctx, c.pathArgs[0])
 	}
-	return err
+	return c.writeChangedSKU(&res, err)
 }
 
-// finishSaleChange is readBackAndWriteSKU for a change that can open a sale.
-func (c *call) finishSaleChange(res router.SKUChangeResult, err error) error {
+// writeChangedSKU responds with the state of the SKU after a change, or returns the error of the change. If the stock is unknown,
+// the response contains only the SKU's name, version and effect.
+func (c *call) writeChangedSKU(res *router.SKUChangeResult, err error) error {
 	if err != nil {
 		return err
 	}
-	stock := c.readBackSKU()
-	res.Warning = c.describePlannedChange(&res, stock)
-	c.writeChangedSKU(&res, stock)
-	return nil
-}
-
-// readBackSKU reads the path's SKU from all shards after a change. It returns nil if that fails.
-func (c *call) readBackSKU() *router.Stock {
-	ctx, cancel := context.WithTimeout(c.ctx, c.readBackTimeout())
-	defer cancel()
-	stock, err := c.Router.Stock(ctx, c.pathArgs[0], true)
-	if err != nil {
-		return nil
-	}
-	return &stock
-}
-
-// writeChangedSKU responds to a successful change. If stock is nil, the response contains only the SKU's name, version
-// and effect.
-func (c *call) writeChangedSKU(res *router.SKUChangeResult, stock *router.Stock) {
 	if res.Replayed {
 		c.markReplay()
 	}
@@ -233,15 +205,16 @@ func (c *call) writeChangedSKU(res *router.SKUChangeResult, stock *router.Stock)
 	if res.Created {
 		status = http.StatusCreated
 	}
-	if stock == nil {
+	if res.Stock == nil {
 		c.setETag(res.Version)
 		c.writeJSON(status, res.SKUVersion)
-		return
+		return nil
 	}
-	sku := stock.Document()
+	sku := res.Stock.Document()
 	sku.Effect = res.Effect
 	c.setETag(sku.Version)
 	c.writeJSON(status, sku)
+	return nil
 }
 
 // getSKU handles GET /v1/skus/{sku}.
@@ -291,18 +264,14 @@ func getBuyerUsage(c *call) error {
 
 // resetBuyerUsage handles DELETE /v1/skus/{sku}/buyers/{buyer}.
 func resetBuyerUsage(c *call, _ *struct{}) error {
-	anchor, err := c.readSKUForLimitReset()
-	if err != nil {
-		return err
-	}
-	usage, replayed, err := c.Router.ResetBuyerUsage(c.ctx, &anchor, c.pathArgs[1], c.idempotencyKey)
+	result, err := c.Router.ResetBuyerUsage(c.ctx, c.resetRequest(), c.pathArgs[1])
 	switch {
 	case err != nil:
-	case replayed:
+	case result.Replayed:
 		c.markReplay()
 	default:
-		c.noteValues(map[string]int64{"counted": usage.Counted}, map[string]int64{"counted": 0})
-		c.markIfRetry(usage.Counted == 0)
+		c.noteValues(map[string]int64{"counted": result.Cleared}, map[string]int64{"counted": 0})
+		c.markIfRetry(result.Cleared == 0)
 	}
 	return c.writeNoContentOrFail(err)
 }

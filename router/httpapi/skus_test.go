@@ -56,8 +56,8 @@ func TestPutSKU(t *testing.T) {
 	if a.Header.Get("ETag") != `"2"` {
 		t.Errorf("the ETag is %s, want version 2", a.Header.Get("ETag"))
 	}
-	for _, present := range []string{`*`, `W/"3"`, `"1", W/"4" ,"2"`} {
-		h.do("PUT", "/v1/skus/new.sku:1_a-B", `{}`, `If-Match: `+present).wantStatus(http.StatusOK)
+	for i, present := range []string{`*`, `W/"3"`, `"1", W/"4" ,"2"`} {
+		h.do("PUT", "/v1/skus/new.sku:1_a-B", jsonText(map[string]int{"low_at": i + 1}), `If-Match: `+present).wantStatus(http.StatusOK)
 	}
 	h.do("PUT", "/v1/skus/new.sku:1_a-B", `{}`, `If-Match: "3", "4"`).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
 	h.do("PUT", "/v1/skus/none", `{}`, `If-Match: *`).wantProblem(http.StatusNotFound, "sku-not-found")

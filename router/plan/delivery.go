@@ -19,7 +19,7 @@ const (
 // objectToCountedDelivery objects to a delivery whose units the stock may already include. The plan must have its count notes.
 func (p *Plan) objectToCountedDelivery(m *Movement) {
 	object := func(format string, at api.Time) {
-		p.object(api.ObjectionMayBeCounted, format, p.Change.SKU, p.formatTime(at))
+		p.Object(api.ObjectionMayBeCounted, format, p.Change.SKU, p.formatTime(at))
 	}
 	sku, countedAt := p.Before, p.Count.CountedAt
 	switch {

@@ -20,7 +20,7 @@ func (p *Plan) objectToInterruptedDraw(closed *State) {
 	if p.Before.Stock == nil && p.Before.HasOwnStock() {
 		p.NeedsStock = true
 	}
-	p.object(api.ObjectionInterruptedDraw, "Turns in the draw of SKU %s have passed while %s was not on sale. All of those "+
+	p.Object(api.ObjectionInterruptedDraw, "Turns in the draw of SKU %s have passed while %s was not on sale. All of those "+
 		"buyers would be admitted together, so the fastest would win. For a new draw, first give SKU %[1]s a start in the future.",
 		closed.SKU, describeIfOther(p.Change.SKU, closed.SKU))
 }

@@ -22,8 +22,8 @@ func (c *Change) mayMeet(code string) bool {
 	return !c.Allowed.Has(code) && (!c.IsUndo || code == api.ObjectionInterruptedDraw)
 }
 
-// object adds an objection, unless the change is exempt from it or has it already.
-func (p *Plan) object(code, format string, args ...any) {
+// Object adds an objection, unless the change is exempt from it or has it already.
+func (p *Plan) Object(code, format string, args ...any) {
 	if p.Change.mayMeet(code) && !p.HasObjection(code) {
 		p.Objections = append(p.Objections, newObjection(code, p.Change.SKU, fmt.Sprintf(format, args...)))
 	}
@@ -47,7 +47,7 @@ func (p *Plan) objectToPastStart() {
 	}
 	wasClosed := p.now < p.Before.openToAllAt() || p.Before.Paused || p.Before.hasEnded(p.now)
 	if wasClosed && !p.After.hasEnded(p.now) {
-		p.object(api.ObjectionStartInPast, "The new start of SKU %s, %s, is in the past, so it would keep no buyer waiting. "+
+		p.Object(api.ObjectionStartInPast, "The new start of SKU %s, %s, is in the past, so it would keep no buyer waiting. "+
 			"Check the date. To open the sale at once, remove the start.", p.Change.SKU, start)
 	}
 }
@@ -58,16 +58,20 @@ func (p *Plan) schedulesNewDraw() bool {
 	return p.After.hasDraw() && p.now < start && (start != p.Before.Settings.SaleStartsAt || !p.Before.hasDraw())
 }
 
+// hasCurrentDraw reports whether the SKU has a draw that staff may still be running.
+func (p *Plan) hasCurrentDraw() bool {
+	return p.Before.hasDraw() && !p.Before.hasEnded(p.now) && isWithin(recentDrawAge, p.Before.openToAllAt(), p.now)
+}
+
 // objectToOldWaitlist objects to a new draw that a waitlist would precede. Moving the current draw is a postponement, which
 // must work during an outage.
 func (p *Plan) objectToOldWaitlist() {
-	postpones := p.Before.hasDraw() && !p.Before.hasEnded(p.now) && isWithin(recentDrawAge, p.Before.openToAllAt(), p.now)
-	if !p.schedulesNewDraw() || postpones || !p.Change.mayMeet(api.ObjectionOldWaitlist) {
+	if !p.schedulesNewDraw() || p.hasCurrentDraw() || !p.Change.mayMeet(api.ObjectionOldWaitlist) {
 		return
 	}
 	p.NeedsStock = p.Before.Stock == nil
 	if entries := p.WaitlistAheadOfStart; entries > 0 {
-		p.object(api.ObjectionOldWaitlist, "SKU %s has %s, which would be served ahead of all buyers in the new draw. "+
+		p.Object(api.ObjectionOldWaitlist, "SKU %s has %s, which would be served ahead of all buyers in the new draw. "+
 			"Clear the waitlist first.", p.Change.SKU, warnings.CountWaitlistEntries(entries))
 	}
 }
@@ -75,7 +79,7 @@ func (p *Plan) objectToOldWaitlist() {
 // objectToDiscardedUnits objects to a deletion that discards sold units.
 func (p *Plan) objectToDiscardedUnits() {
 	if units := p.DiscardedUnits; units > 0 {
-		p.object(api.ObjectionSoldUnits, "SKU %s has %s that %s not marked as shipped. The deletion would discard that "+
+		p.Object(api.ObjectionSoldUnits, "SKU %s has %s that %s not marked as shipped. The deletion would discard that "+
 			"record, so a new SKU could sell the same units again. Report the shipments first.",
 			p.Change.SKU, wording.Count(units, "sold unit"), wording.ByCount(units, "is", "are"))
 	}

@@ -6,21 +6,24 @@ import (
 	"stockade/allocator"
 	"stockade/internal/wording"
 	"stockade/router/api"
+	"stockade/router/policy"
 )
 
 // Change is what one request does to one SKU. Its parts apply in the order of the fields, and each part is optional.
 type Change struct {
 	SKU string
 
-	InitialUnits  int64 // The stock of a new SKU, which also needs Policy.
+	InitialUnits  int64 // The stock of a new SKU, which also needs Policy or Rules.
 	Shipment      *Shipment
 	Count         *Count
 	RevertedUnits int64                // The units that an undo adds, or removes even if buyers have taken them.
 	Policy        *api.PatchSKURequest // The whole new policy.
+	Rules         *policy.Patch        // The fields to set, instead of Policy.
 	Movement      *Movement
 	Paused        *bool
 	EndsStop      bool // The change ends a stop of all sales.
 	Delete        bool
+	Clears        BundleSubject // The change resets BuyerLimits or clears Waitlists.
 
 	Row     *Row // It is nil unless the change comes from a stock file.
 	IsUndo  bool
@@ -55,6 +58,8 @@ type Facts struct {
 	Now api.Time
 	// Components has the states of a bundle's components, by name. It is needed only if a plan has asked for it.
 	Components map[string]*State
+	// TrialRule is a further rule, with which a test checks that every path asks the planner. It may be nil.
+	TrialRule func(*Plan)
 }
 
 // Plan says what a change does to a SKU.
@@ -67,20 +72,28 @@ type Plan struct {
 	Objections []api.Objection // The objections that the change does not allow. A rejection takes precedence.
 	Notes
 
+	// IsEmergency reports that the change is an emergency action for this SKU. The plan then has no objections.
+	IsEmergency bool
+
 	// The objections are incomplete while one of these fields is set. Read the missing state, and plan again.
 	NeedsStock      bool
 	NeedsComponents bool
-	// WantsComponents is like NeedsComponents, but is also set if only the notes are incomplete.
+	// The rejection or the notes are incomplete while one of these fields is set.
+	WantsStock      bool
 	WantsComponents bool
 
 	now api.Time
 }
 
-// Rejection is a reason why a change cannot be applied. It has either a code or field errors.
+// Rejection is a reason why a change cannot be applied. It has a code, field errors or a bundle.
 type Rejection struct {
 	Code                        allocator.Code
 	Requested, Available, Limit int64
-	Errors                      []api.FieldError
+	IsForSafetyStock            bool // The safety stock needs the requested units.
+
+	Errors           []api.FieldError
+	ContainingBundle string            // This bundle needs the SKU as a component.
+	NoEffect         *NoEffectOnBundle // The SKU is itself a bundle.
 }
 
 // Notes describe a correct result that users should know about.
@@ -98,7 +111,7 @@ type Notes struct {
 func For(before *State, c *Change, facts Facts) Plan {
 	p := Plan{Change: c, Before: before, now: facts.Now}
 	if before == nil {
-		p.After = &State{SKU: c.SKU, Settings: *c.Policy, Stock: &Stock{OnHand: c.InitialUnits, SafetyStock: c.Policy.SafetyStock}}
+		p.create()
 	} else {
 		p.After = before.clone()
 	}
@@ -109,8 +122,46 @@ func For(before *State, c *Change, facts Facts) Plan {
 	if p.After != nil {
 		p.noteWaitlist()
 		p.checkSale(facts)
+		p.WantsStock = p.WantsStock || p.Opening != AdmitsNobody && p.After.Stock == nil
+	}
+	if facts.TrialRule != nil {
+		facts.TrialRule(&p)
+	}
+	p.IsEmergency = p.isEmergency()
+	if p.IsEmergency {
+		p.Objections = nil
+		p.NeedsStock = false
+		p.NeedsComponents = false
 	}
 	return p
+}
+
+// create sets the state in which a new SKU starts.
+func (p *Plan) create() {
+	p.After = &State{SKU: p.Change.SKU, Stock: &Stock{OnHand: p.Change.InitialUnits}}
+	if settings := p.newPolicy(); settings != nil {
+		p.After.Settings = *settings
+		p.After.Stock.SafetyStock = settings.SafetyStock
+	}
+}
+
+// newPolicy returns the policy that the change sets. It returns nil if there is none, or if the rules do not fit the SKU.
+func (p *Plan) newPolicy() *api.PatchSKURequest {
+	if p.Change.Rules == nil {
+		return p.Change.Policy
+	}
+	settings := p.After.Settings
+	p.Change.Rules.Apply(&settings)
+	if errs := ValidatePolicy(&settings); errs != nil {
+		p.reject(Rejection{Errors: errs})
+		return nil
+	}
+	return &settings
+}
+
+// ValidatePolicy checks that the fields of a complete policy do not contradict each other.
+func ValidatePolicy(settings *api.PatchSKURequest) []api.FieldError {
+	return append(settings.Validate(), settings.ValidateDraw()...)
 }
 
 func (p *Plan) applyParts() {
@@ -124,8 +175,8 @@ func (p *Plan) applyParts() {
 	if stock != nil {
 		stock.OnHand += c.RevertedUnits
 	}
-	if c.Policy != nil && p.Before != nil {
-		p.setPolicy(c.Policy)
+	if p.Before != nil {
+		p.setPolicy(p.newPolicy())
 	}
 	if c.Movement != nil {
 		p.move(c.Movement)
@@ -139,6 +190,9 @@ func (p *Plan) applyParts() {
 	if c.Delete {
 		p.delete()
 	}
+	if c.Clears != "" && p.After.IsBundle() {
+		p.reject(Rejection{NoEffect: &NoEffectOnBundle{c.SKU, p.After.Settings.Components, c.Clears}})
+	}
 }
 
 // reject records why a part of the change cannot be applied, unless an earlier part is rejected too.
@@ -148,19 +202,24 @@ func (p *Plan) reject(r Rejection) {
 	}
 }
 
-// setPolicy replaces the policy. A higher safety stock must come from the available units.
-func (p *Plan) setPolicy(policy *api.PatchSKURequest) {
-	if errs := ValidateSaleEnd(&policy.PolicyRequest, p.now); errs != nil {
+// setPolicy replaces the policy, unless settings is nil. A higher safety stock must come from the available units.
+func (p *Plan) setPolicy(settings *api.PatchSKURequest) {
+	if settings == nil {
+		return
+	}
+	if errs := ValidateSaleEnd(&settings.PolicyRequest, p.now); errs != nil {
 		p.reject(Rejection{Errors: errs})
 		return
 	}
 	if stock := p.After.Stock; stock != nil {
-		if p.rejectIfUnavailable(policy.SafetyStock - stock.SafetyStock) {
+		if p.rejectIfUnavailable(Rejection{Requested: settings.SafetyStock - stock.SafetyStock, IsForSafetyStock: true}) {
 			return
 		}
-		stock.SafetyStock = policy.SafetyStock
+		stock.SafetyStock = settings.SafetyStock
+	} else if settings.SafetyStock > p.After.Settings.SafetyStock {
+		p.WantsStock = true
 	}
-	p.After.Settings = *policy
+	p.After.Settings = *settings
 }
 
 // ValidateSaleEnd checks that a draw that has not started ends before its sale. Most turns are near the end of a draw, so
@@ -174,7 +233,7 @@ func ValidateSaleEnd(p *api.PolicyRequest, now api.Time) []api.FieldError {
 		"gets a turn in the draw: end the sale later", wording.Count(p.DrawSeconds, "second"))}
 }
 
-// delete deletes a SKU that is paused or has ended, and whose units no buyer is known to wait for.
+// delete deletes a SKU that is paused or has ended, and whose units no buyer is known to wait for, and that no bundle needs.
 func (p *Plan) delete() {
 	stock := p.After.Stock
 	if stock == nil {
@@ -192,6 +251,8 @@ func (p *Plan) delete() {
 		p.reject(Rejection{Code: allocator.CodeSKUOnSale})
 	case held > 0:
 		p.reject(Rejection{Code: allocator.CodeTooFewAvailableToRemove, Requested: held})
+	case p.After.ContainingBundle != "":
+		p.reject(Rejection{ContainingBundle: p.After.ContainingBundle})
 	default:
 		p.objectToDiscardedUnits()
 		p.After = nil
@@ -200,27 +261,23 @@ func (p *Plan) delete() {
 
 // noteWaitlist notes the waitlist entries that are served ahead of other buyers because of the change.
 func (p *Plan) noteWaitlist() {
-	if p.Before == nil || p.Before.Stock == nil {
+	if p.Before == nil {
 		return
 	}
 	before, after := p.Before.Stock, p.After.Stock
 	start := p.After.Settings.SaleStartsAt
-	if p.now < start && (start != p.Before.Settings.SaleStartsAt || p.schedulesNewDraw()) {
+	hasNewStart := p.now < start && (start != p.Before.Settings.SaleStartsAt || p.schedulesNewDraw())
+	if before == nil {
+		p.WantsStock = p.WantsStock || hasNewStart
+		return
+	}
+	if hasNewStart {
 		p.WaitlistAheadOfStart = before.WaitlistEntries
 	}
 	addsUnits := max(0, after.OnHand)+p.ShippedUnits() > max(0, before.OnHand)
 	if addsUnits && (p.Change.Count != nil || p.Change.Movement != nil) {
 		p.WaitlistGettingUnits = before.WaitlistEntries
 	}
-}
-
-// ClosesOrPostponesSale reports whether a new policy admits no buyer earlier than before.
-func (p *Plan) ClosesOrPostponesSale() bool {
-	if p.After.hasEnded(p.now) {
-		return true
-	}
-	startsLater := p.After.Settings.SaleStartsAt >= p.Before.Settings.SaleStartsAt
-	return startsLater && !p.Before.hasEnded(p.now) && p.Opening == AdmitsNobody
 }
 
 // UnitsPutOnSale returns the units that buyers can reserve at once after the change, but not before it. goesOnSale is also

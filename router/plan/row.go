@@ -34,11 +34,11 @@ const maxQuotedPatchBytes = 200
 func (p *Plan) objectToRow(row *Row) {
 	sku := p.Change.SKU
 	if p.Before == nil && row.SimilarSKU != "" {
-		p.object(api.ObjectionSimilarSKU, "The new SKU %s differs from the existing SKU %s only in case or in leading zeros, "+
+		p.Object(api.ObjectionSimilarSKU, "The new SKU %s differs from the existing SKU %s only in case or in leading zeros, "+
 			"and would put a second stock on sale. Spell it like the existing SKU.", sku, row.SimilarSKU)
 	}
 	if p.Before == nil && row.IsCount {
-		p.object(api.ObjectionCountCreatesSKU, "SKU %s does not exist, so the count would create it and put its units on sale. "+
+		p.Object(api.ObjectionCountCreatesSKU, "SKU %s does not exist, so the count would create it and put its units on sale. "+
 			"If its name is mistyped, correct it.", sku)
 	}
 	if p.Before != nil && p.Change.Policy != nil && row.IsOutdated(p.Before) {
@@ -46,7 +46,7 @@ func (p *Plan) objectToRow(row *Row) {
 		if row.IsExportTimeUnknown {
 			order = "possibly after its row was exported (exported_at is unreadable)"
 		}
-		p.object(api.ObjectionChangedSinceExport, "SKU %s was updated at %s, %s, and the row could "+
+		p.Object(api.ObjectionChangedSinceExport, "SKU %s was updated at %s, %s, and the row could "+
 			"revert that update with %.*s. Delete the row if you have not edited it. Otherwise, export the SKU again.",
 			sku, p.formatTime(p.Before.UpdatedAt), order, maxQuotedPatchBytes, policy.Diff(&p.Before.Settings, p.Change.Policy))
 	}

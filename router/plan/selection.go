@@ -29,12 +29,19 @@ const (
 	SoldUnits   BundleSubject = "sold units"
 )
 
-// ExplainNoEffectOnBundle returns the error message, without its final period, for a write that names a bundle.
-func ExplainNoEffectOnBundle(sku string, components []api.Component, subject BundleSubject) string {
-	names := make([]string, len(components))
-	for i, component := range components {
+// NoEffectOnBundle is the error for a write that names a bundle instead of its components.
+type NoEffectOnBundle struct {
+	SKU        string
+	Components []api.Component
+	Subject    BundleSubject
+}
+
+// Error returns the message for users, without its final period.
+func (e *NoEffectOnBundle) Error() string {
+	names := make([]string, len(e.Components))
+	for i, component := range e.Components {
 		names[i] = component.SKU
 	}
 	return fmt.Sprintf("SKU %s is a bundle, and %s belong to its components. Make the change for each component instead: %s",
-		sku, subject, listNames(names))
+		e.SKU, e.Subject, listNames(names))
 }

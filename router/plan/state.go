@@ -25,6 +25,8 @@ type State struct {
 	StoppedSince api.Time // The time at which all sales were stopped, or zero if they are not stopped.
 
 	Stock *Stock // Stock is nil if only the anchor shard was read.
+	// ContainingBundle is a bundle that has the SKU as a component, or empty. Only a deletion needs it.
+	ContainingBundle string
 }
 
 // Stock is the part of a SKU's state that only all shards together know.

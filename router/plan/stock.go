@@ -20,6 +20,7 @@ func (p *Plan) ship(s *Shipment) {
 		p.Count = countNotes(s.HappenedAt, p.After.Counts, p.now)
 	}
 	if stock == nil {
+		p.WantsStock = true
 		return
 	}
 	units := min(s.Units, stock.Committed) // Buyers may have paid since the stock was read.
@@ -35,7 +36,9 @@ func (p *Plan) count(c *Count) {
 	switch stock := p.After.Stock; {
 	case becomesBundle:
 		p.reject(Rejection{Code: allocator.CodeSKUHasComponents})
-	case p.rejectIfNoOwnStock(), stock == nil:
+	case p.rejectIfNoOwnStock():
+	case stock == nil:
+		p.WantsStock = true
 	case !p.rejectIfAboveLimit(c.OnHand - max(0, stock.OnHand)):
 		stock.OnHand = c.OnHand
 	}
@@ -54,9 +57,11 @@ func (p *Plan) move(m *Movement) {
 		p.noteDelivery(m.Delta)
 	}
 	switch stock := p.After.Stock; {
-	case stock == nil, p.Count.IncludesMovement:
+	case stock == nil:
+		p.WantsStock = true
+	case p.Count.IncludesMovement:
 	case p.rejectIfAboveLimit(m.Delta):
-	case m.AllowNegative || !p.rejectIfUnavailable(-m.Delta):
+	case m.AllowNegative || !p.rejectIfUnavailable(Rejection{Requested: -m.Delta}):
 		stock.OnHand += m.Delta
 	}
 }
@@ -73,13 +78,14 @@ func (p *Plan) rejectIfNoOwnStock() bool {
 	return true
 }
 
-// rejectIfUnavailable rejects a part that takes more units than are available in stock.
-func (p *Plan) rejectIfUnavailable(units int64) bool {
-	available := max(0, p.After.Stock.freeUnits())
-	if units > available {
-		p.reject(Rejection{Code: allocator.CodeTooFewAvailableToRemove, Requested: units, Available: available})
+// rejectIfUnavailable completes and records a rejection if its requested units are not available in stock.
+func (p *Plan) rejectIfUnavailable(r Rejection) bool {
+	r.Code = allocator.CodeTooFewAvailableToRemove
+	r.Available = max(0, p.After.Stock.freeUnits())
+	if r.Requested > r.Available {
+		p.reject(r)
 	}
-	return units > available
+	return r.Requested > r.Available
 }
 
 // rejectIfAboveLimit rejects a part that adds more units than the largest stock has room for.

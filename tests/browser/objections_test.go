@@ -193,7 +193,7 @@ func (b *browser) checkDrawsEndedDuringStop() {
 	b.waitFor(noDialog)
 }
 
-// checkUrgentChanges postpones and ends a running draw in each dialog, while no check gets a response.
+// checkUrgentChanges postpones and ends a running draw in each dialog, and expects no question.
 // The other size of the limit group keeps its start, so the server warns.
 func (b *browser) checkUrgentChanges() {
 	now := b.shardTime("demo")
@@ -201,14 +201,9 @@ func (b *browser) checkUrgentChanges() {
 	for _, sku := range []string{"raft-s", "raft-m"} {
 		b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, policy, nil)
 	}
-	const withholdChecks = `{
-		const send = fetch;
-		window.fetch = (path, how) => (path === 'v1/bulk/check' ? new Promise(() => {}) : send(path, how));
-	} 0`
 	editPolicy := func(field string, at time.Time, message string) {
 		b.t.Helper()
 		b.visitSKU("raft-s")
-		eval[any](b, withholdChecks)
 		b.clickButton("Edit policy")
 		b.fill("dialog [name="+field+"]", b.fieldTime(at.Truncate(time.Minute)))
 		b.clickButton("Save")
@@ -217,7 +212,6 @@ func (b *browser) checkUrgentChanges() {
 	editPolicy("sale_starts_at", now.Add(time.Hour), `"raft" with different start times`)
 
 	b.selectOnly("raft-m")
-	eval[any](b, withholdChecks)
 	b.chooseFromMenu(".chosen", "Set start")
 	b.fill("dialog [name=at]", "2099-01-05T20:00")
 	b.clickButton("Save")

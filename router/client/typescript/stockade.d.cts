@@ -2482,8 +2482,7 @@ export interface MoveRequest {
 export interface ChangeSkusRequest {
   /**
    * Set to `1` to see how many SKUs are selected, the objections, whether waiting buyers would be admitted, and the
-   * effects on the stock, without changing anything. For `delete` and `sold_before`, `reasons` reports the SKUs that
-   * would be rejected.
+   * effects on the stock, without changing anything. `reasons` reports the SKUs that would be rejected.
    */
   dry_run?: '0' | '1' | 'false' | 'true' | undefined
   /** Selects SKUs by name, up to 100,000. */
@@ -3560,6 +3559,8 @@ export class Stockade {
    * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Send `If-Match` to
    *   confirm that, with the SKU's ETag or `*`. A paused SKU stays paused. To change only some fields, use `PATCH`.
    *
+   * If the SKU already has the policy, the request succeeds, keeps `version` and `updated_at`, and emits no event.
+   *
    * Without `If-Match`, a request that would reset a field by omitting it fails with `rules-dropped`. The code is
    * `sale-start-dropped` if the request would remove a future `sale_starts_at`, or a draw that has not ended.
    *
@@ -3590,6 +3591,8 @@ export class Stockade {
    * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Send `If-Match` to
    *   confirm that, with the SKU's ETag or `*`. A paused SKU stays paused. To change only some fields, use `PATCH`.
    *
+   * If the SKU already has the policy, the request succeeds, keeps `version` and `updated_at`, and emits no event.
+   *
    * Without `If-Match`, a request that would reset a field by omitting it fails with `rules-dropped`. The code is
    * `sale-start-dropped` if the request would remove a future `sale_starts_at`, or a draw that has not ended.
    *
@@ -3618,6 +3621,7 @@ export class Stockade {
    * values, and `null` resets a field to its default.
    *
    * Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not lost.
+   * A patch that changes nothing succeeds, keeps `version` and `updated_at`, and emits no event.
    *
    * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
    * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
@@ -3638,6 +3642,7 @@ export class Stockade {
    * values, and `null` resets a field to its default.
    *
    * Stockade applies the patch to the latest version of the policy, so concurrent changes to other fields are not lost.
+   * A patch that changes nothing succeeds, keeps `version` and `updated_at`, and emits no event.
    *
    * Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
    * the change is in effect on every shard. If some shards do not respond before the timeout, the request still
@@ -3667,6 +3672,9 @@ export class Stockade {
    *   condition.
    * - The SKU is not a component of a bundle.
    *
+   * An ended sale still accepts late confirmations, so Stockade pauses such a SKU before it deletes it. If the deletion
+   * then fails, Stockade resumes the SKU. Both steps raise the SKU's version.
+   *
    * **Idempotency.** No key is needed. Retrying a successful deletion returns 404. The deletion discards the keys that
    * are scoped to the SKU, except those of shipments by time and of resets.
    */
@@ -3685,6 +3693,9 @@ export class Stockade {
    * - All sold units have shipped. If you have never reported a shipment of the SKU, `allow=sold-units` overrides this
    *   condition.
    * - The SKU is not a component of a bundle.
+   *
+   * An ended sale still accepts late confirmations, so Stockade pauses such a SKU before it deletes it. If the deletion
+   * then fails, Stockade resumes the SKU. Both steps raise the SKU's version.
    *
    * **Idempotency.** No key is needed. Retrying a successful deletion returns 404. The deletion discards the keys that
    * are scoped to the SKU, except those of shipments by time and of resets.
@@ -4010,11 +4021,11 @@ export class Stockade {
    * `total`. Send that number in the `expect` field of the real request, so that the request fails if the number has
    * changed.
    *
-   * An objection rejects the whole change with status 409, before any SKU is changed. Otherwise, a bulk change is not a
-   * transaction. Each SKU is changed or rejected separately, so check `refused` and `reasons` in the response.
-   * Concurrent edits never defeat a pause, and a change of `sale_starts_at` or `sale_ends_at` retries against them for
-   * 30 seconds. The node completes the change even if the client disconnects. The audit log records the change as one
-   * entry.
+   * An objection rejects the whole change with status 409, before any SKU is changed. If a selected SKU cannot be read,
+   * the whole change gets 503, unless it is an emergency action. Otherwise, a bulk change is not a transaction. Each
+   * SKU is changed or rejected separately, so check `refused` and `reasons` in the response. Concurrent edits never
+   * defeat a pause, and a change of `sale_starts_at` or `sale_ends_at` retries against them for 30 seconds. The node
+   * completes the change even if the client disconnects. The audit log records the change as one entry.
    *
    * To undo the change, send its `id` to `POST /v1/bulk/undo`. A change with `sold_before` or `delete` cannot be
    * undone.

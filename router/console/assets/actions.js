@@ -16,7 +16,7 @@ import {menu} from './menu.js';
 import {describeCountsSince, describeUntimedCounts, movementTimeQuestion} from './movement-time.js';
 import {canOfferNewDraw, offerNewDraw} from './new-draw.js';
 import {withAllow} from './objections.js';
-import {askOnObjection, checkChange, confirmCheck, isChecked, openingNotice, warningsOf} from './opening.js';
+import {askOnObjection, checkChange, confirmCheck, openingNotice, warningsOf} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {confirmUnchecked, preorderLimits} from './restock-review.js';
 import {removeEndOption} from './sale-end.js';
@@ -118,19 +118,21 @@ function knownSKUs(target) {
 
 // change applies a bulk change, after a question if the server objects or warns.
 async function change(/** @type {{select: object}} */ target, /** @type {object} */ act, /** @type {string | Function} */ done) {
-  const check = isChecked(act) ? await checkChange({...target.select, ...act}) : {};
+  const hasCheck = act.paused === false || Boolean(act.rules);
+  const check = hasCheck ? await checkChange({...target.select, ...act}) : {};
+  const wasWarned = hasCheck && !check.emergency;
   if (act.paused === false && canOfferNewDraw(check)) {
     const {allow, suffix} = await offerNewDraw(check);
-    return sendChange(target, act, done + suffix, {allow});
+    return sendChange(target, act, done + suffix, {allow, wasWarned});
   }
-  return sendChange(target, act, done, {allow: await confirmCheck(check)});
+  return sendChange(target, act, done, {allow: await confirmCheck(check), wasWarned});
 }
 
 // reportChange returns the functions that report the result of a change.
-const reportChange = (target, act, done) => ({
+const reportChange = (target, act, done, wasWarned = false) => ({
   onDone(result) {
     target.onDone?.();
-    return tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused, wasWarned: isChecked(act), earlier: target.earlierMessage});
+    return tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused, wasWarned, earlier: target.earlierMessage});
   },
   onInterrupted(progress) {
     say(act.paused ? withSalesWarning(LOST) : lostMessage(act), true, progress?.id ? () => undo(progress.id, 'The change was interrupted and may be partly applied.') : null);
@@ -140,9 +142,9 @@ const reportChange = (target, act, done) => ({
 // keyFor returns a key for a resume or a policy change, whose retry must not revert a later change by someone else.
 const keyFor = (act) => (act.paused === false || act.rules ? newKey() : null);
 
-async function sendChange(target, act, done, {key = keyFor(act), allow}) {
+async function sendChange(target, act, done, {key = keyFor(act), allow, wasWarned = false}) {
   try {
-    return await begin('v1/bulk', {...target.select, ...act}, key, reportChange(target, act, done), allow);
+    return await begin('v1/bulk', {...target.select, ...act}, key, reportChange(target, act, done, wasWarned), allow);
   } catch (error) {
     // An invalid pause, such as one that matches no SKU, needs a correction and not another way to stop sales.
     if (act.paused && error.code !== 'invalid-request') throwFailedStop(error);

@@ -61,7 +61,8 @@ export function dropSteps(/** @type {SKU[]} */ skus) {
 
   async function confirmSchedule(/** @type {Drop} */ {rules}) {
     const check = await checkChange({skus: names, rules});
-    const allowed = await confirmCheck({...check, old_waitlist: '', objections: check.objections?.filter(({code}) => code !== OLD_WAITLIST)});
+    const objections = check.objections?.filter(({code}) => code !== OLD_WAITLIST);
+    const allowed = await confirmCheck({...check, objections, old_waitlist: '', emergency: false});
     return [OLD_WAITLIST, allowed].filter(Boolean).join(',');
   }
 

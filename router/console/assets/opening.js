@@ -2,29 +2,15 @@
 // SKUs of a limit group differ, joins the group of other SKUs, or schedules a start behind a waitlist.
 // If the user cancels, the functions here throw an AbortError, which leaves an underlying form open.
 import {objectionList, objectionsOf} from './objections.js';
-import {serverNow} from './server-clock.js';
 import {describeSharedGroups} from './shared-groups.js';
 import {ask, el, json} from './ui.js';
 
 /** @typedef {import('./objections.js').Objection} Objection */
 /**
  * @typedef {{objections?: Objection[], warning?: string, interrupted_draws?: string[], divergence?: string, old_waitlist?: string,
- *   side_effects?: {shared_groups?: string[]}}} Check
+ *   side_effects?: {shared_groups?: string[]}, emergency?: boolean}} Check
  */
 /** @typedef {{skus?: string[], paused?: boolean, rules?: Record<string, any>}} Change */
-
-const SCHEDULE_FIELDS = ['sale_starts_at', 'draw_seconds', 'sale_ends_at'];
-
-// onlyClosesSale reports whether rules end a sale or set a future start, and do nothing else that needs a question.
-function onlyClosesSale(/** @type {Record<string, any>} */ rules) {
-  const ends = Date.parse(rules.sale_ends_at) <= serverNow();
-  const postpones = Date.parse(rules.sale_starts_at) > serverNow() && rules.draw_seconds !== null;
-  return (ends || postpones) && Object.keys(rules).every((name) => SCHEDULE_FIELDS.includes(name));
-}
-
-// isChecked reports whether the warnings of a change appear before the change, and not in its result. Closing a sale can be
-// urgent, so it does not wait for a check.
-export const isChecked = (/** @type {Change} */ {paused, rules}) => paused === false || (Boolean(rules) && !onlyClosesSale(rules));
 
 /**
  * checkChange returns the server's check of a bulk request. A failed check becomes a warning, so that the user can still decide.
@@ -81,11 +67,13 @@ function questionFor(/** @type {Check} */ {objections, warning, divergence, side
 }
 
 /**
- * confirmCheck asks whether to continue, if a check has objections or warnings.
+ * confirmCheck asks whether to continue, if a check has objections or warnings. An emergency action meets no question, so its caller
+ * shows the warnings of the result.
  * @param {Check} check
  * @returns {Promise<string>} the value of the parameter "allow".
  */
 export async function confirmCheck(check) {
+  if (check.emergency) return '';
   const warnings = [await describeSharedGroups(check.side_effects?.shared_groups), ...warningsOf(check)].filter(Boolean);
   if (warnings.length === 0 && !check.objections?.length) return '';
   const objections = objectionList();

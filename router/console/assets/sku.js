@@ -7,7 +7,7 @@ import {release} from './find.js';
 import {groupSaleLink} from './limit-group.js';
 import {entryCount, nextDropButtons} from './next-drop.js';
 import {withAllow} from './objections.js';
-import {askOnObjection, checkChange, confirmCheck, isChecked} from './opening.js';
+import {askOnObjection, checkChange, confirmCheck} from './opening.js';
 import {policyInputs, policyPatch, policyRows} from './policy.js';
 import {preorders} from './preorders.js';
 import {serverNow} from './server-clock.js';
@@ -104,8 +104,8 @@ function rules(name, sku) {
     fields: [el('div.pairs', {}, ...policyInputs(sku), field('Product name', {name: 'name', maxLength: 200, value: named}))],
     done: async (values) => {
       const body = policyPatch(sku, values);
-      const hasCheck = isChecked({rules: body});
-      const allowed = hasCheck ? await confirmCheck(await checkChange({skus: [name], rules: body})) : '';
+      const check = await checkChange({skus: [name], rules: body});
+      const allowed = await confirmCheck(check);
       if (values.name !== named) body.metadata = {name: values.name.trim() || null};
       const change = JSON.stringify(body);
       if (!keys.has(change)) keys.set(change, newKey());
@@ -121,7 +121,7 @@ function rules(name, sku) {
         if (error.followsTimeout) throw new Error('The request timed out, and the SKU has changed since. Click “Cancel”, and check whether the policy was saved.');
         throw new Error('Nothing was saved, because the SKU has changed since you opened this dialog. Click “Cancel”, and edit the policy again.');
       });
-      if (warning && !hasCheck) say(`Policy saved. ${warning}`, true);
+      if (warning && check.emergency) say(`Policy saved. ${warning}`, true);
       else say('Policy saved.');
       dispatchEvent(new Event('changed'));
     },
