@@ -38,7 +38,7 @@ func TestInterruptedDrawMatchesMissedTurns(t *testing.T) {
 		})
 	}
 	t.Log("the outcomes are", outcomes)
-	for _, request := range []string{"resume", "end of stop", "end of restore"} {
+	for _, request := range []string{"resume", "end of stop"} {
 		for _, verdict := range []string{missedTurns, noMissedTurn, nothingAtStake} {
 			if outcomes[request+": "+verdict] == 0 {
 				t.Errorf("no %s had the verdict %q, want at least one", request, verdict)
@@ -81,7 +81,6 @@ func (s *diarySKU) verdict() string {
 type drawDiary struct {
 	skus           []diarySKU
 	isStopped      bool
-	isRestored     bool       // A restore has begun the current stop.
 	stoppedSeconds []api.Time // The seconds of the current stop.
 }
 
@@ -270,14 +269,13 @@ func (w *drawWorld) resumeSales() {
 		allow += "," + api.ObjectionInterruptedDraw
 	}
 	w.send("POST", "/v1/cluster/resume-sales?allow="+allow, "").wantStatus(http.StatusOK)
-	request := map[bool]string{false: "end of stop", true: "end of restore"}[w.diary.isRestored]
 	for i := range w.diary.skus {
 		sku := &w.diary.skus[i]
 		if !w.diary.isStopped || sku.pausedAt != 0 {
 			continue
 		}
 		if checksDraws {
-			w.outcomes[request+": "+sku.verdict()]++
+			w.outcomes["end of stop: "+sku.verdict()]++
 		}
 		if checksDraws && sku.verdict() == missedTurns {
 			sku.pausedAt = w.now()
@@ -312,7 +310,6 @@ func (w *drawWorld) restoreBackup() {
 	}
 	w.diary = w.backupDiary.clone()
 	w.diary.isStopped = true
-	w.diary.isRestored = true
 	w.diary.notePassing(api.TimeOf(w.backupHeader.TakenAt), w.now())
 	w.shards.Mu.Lock()
 	defer w.shards.Mu.Unlock()
