@@ -35,7 +35,7 @@ type Exporter struct {
 	dropped int         // The number of dropped spans that have not been logged.
 	timer   *time.Timer // It starts the next export, and is nil if none is scheduled.
 
-	sendMu           sync.Mutex    // It serializes export requests, and guards the following fields.
+	sendTurn         chan struct{} // This lock, whose wait can be canceled, serializes exports and guards the following fields.
 	lastExportFailed bool          // The last export failed.
 	lastStatus       int           // The status of the last response, or 0 if the last export got none.
 	backoff          time.Duration // The pause before the last retry, or 0 if the last export needed none.
@@ -55,6 +55,7 @@ func New(url, instance, version string, log *slog.Logger) *Exporter {
 		receiver: newReceiver(url),
 		resource: &resourcepb.Resource{Attributes: process.data.Attributes},
 		log:      log,
+		sendTurn: make(chan struct{}, 1),
 	}
 }
 
@@ -80,18 +81,25 @@ func (e *Exporter) scheduleExport(delay time.Duration) {
 	e.timer = time.AfterFunc(delay, func() { e.export(context.Background(), true) })
 }
 
-// Flush exports the queued spans at once and without a retry, as a stopping process must. The request is canceled when
-// ctx ends or after sendTimeout.
+// Flush exports the queued spans at once and without a retry, as a stopping process must. It returns when ctx ends or
+// after sendTimeout, even if an earlier export is still waiting for the receiver.
 func (e *Exporter) Flush(ctx context.Context) {
-	if e != nil {
-		e.export(ctx, false)
+	if e == nil {
+		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	e.export(ctx, false)
 }
 
 // export sends the queued spans, and schedules the next export if spans are left.
 func (e *Exporter) export(ctx context.Context, mayRetry bool) {
-	e.sendMu.Lock()
-	defer e.sendMu.Unlock()
+	select {
+	case e.sendTurn <- struct{}{}:
+	case <-ctx.Done():
+		return
+	}
+	defer func() { <-e.sendTurn }()
 	e.mu.Lock()
 	spans := e.queued
 	e.queued = nil
@@ -132,7 +140,7 @@ func (e *Exporter) requeue(spans []*tracepb.Span) {
 	e.queued = slices.Concat(spans, e.queued[:kept])
 }
 
-// send exports spans, and logs the first of consecutive failures with the same status. The caller holds sendMu.
+// send exports spans, and logs the first of consecutive failures with the same status. The caller holds sendTurn.
 func (e *Exporter) send(ctx context.Context, spans []*tracepb.Span) error {
 	status, err := e.receiver.send(ctx, e.resource, spans)
 	if err != nil && (!e.lastExportFailed || status != e.lastStatus) {

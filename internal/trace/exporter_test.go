@@ -2,6 +2,7 @@ package trace
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"log/slog"
@@ -180,4 +181,31 @@ func TestEachKindOfFailureIsLoggedOnce(t *testing.T) {
 	if log := f.log.String(); strings.Count(log, "rejected") != 1 || strings.Count(log, "Unauthorized") != 1 {
 		t.Errorf("the log has %q, want one partial rejection and one 401", log)
 	}
+}
+
+// stalledReceiver never responds.
+type stalledReceiver struct{}
+
+func (stalledReceiver) RoundTrip(r *http.Request) (*http.Response, error) {
+	<-r.Context().Done()
+	return nil, r.Context().Err()
+}
+
+func TestStalledReceiverDoesNotDelayTheStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := New("http://receiver", "", "", slog.New(slog.DiscardHandler))
+		e.receiver.client.Transport = stalledReceiver{}
+		endSpans(e, 1)
+		time.Sleep(batchInterval)
+		synctest.Wait()
+		const stopTimeout = sendTimeout / 5
+		ctx, cancel := context.WithTimeout(t.Context(), stopTimeout)
+		defer cancel()
+		began := time.Now()
+		e.Flush(ctx)
+		if waited := time.Since(began); waited != stopTimeout {
+			t.Errorf("Flush took %v of virtual time during an export, want %v", waited, stopTimeout)
+		}
+		e.Flush(t.Context()) // This waits for the export, and cancels its retry.
+	})
 }
