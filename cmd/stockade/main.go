@@ -12,9 +12,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/mattn/go-colorable"
@@ -43,8 +45,28 @@ const (
 func main() {
 	os.Exit(runWithSignalContext(func(ctx context.Context) int {
 		defer colorable.EnableColorsStdout(nil)() // Without this call, Windows prints escape sequences as text.
-		return run(ctx, os.Args[1:], cli.ProtectIfTerminal(os.Stdout), cli.ProtectIfTerminal(os.Stderr))
+		stderr := cli.ProtectIfTerminal(os.Stderr)
+		if isService(os.Args[1:]) {
+			queue := startLogQueue(stderr)
+			defer queue.Close()
+			stderr = queue
+		}
+		return run(ctx, os.Args[1:], cli.ProtectIfTerminal(os.Stdout), stderr)
 	}))
+}
+
+// isService reports whether a command line runs until it is stopped, and has a log.
+func isService(args []string) bool {
+	cmd, _, err := newRootCommand().Find(args)
+	return err == nil && slices.Contains([]string{"dev", "node", "router", "events"}, cmd.Name()) && cmd.Parent() == cmd.Root()
+}
+
+// startLogQueue keeps the reader of stderr from blocking or killing the process.
+func startLogQueue(stderr io.Writer) *server.LogQueue {
+	signal.Ignore(syscall.SIGPIPE) // A write to a closed standard output or standard error then returns an error.
+	queue := server.NewLogQueue(stderr)
+	log.SetOutput(queue) // Libraries use this logger, for example the HTTP client.
+	return queue
 }
 
 // runWithSignalContext runs f with a context that the first SIGINT or SIGTERM cancels, which starts a graceful
@@ -87,9 +109,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if cmd.Name() == "node" || cmd.Name() == "router" {
 		err = server.ExplainPermissionError(err)
 	}
-	if cmd.Name() == "node" && shard.RestartWouldFailAgain(err) {
+	if (cmd.Name() == "node" || cmd.Name() == "dev") && shard.RestartWouldFailAgain(err) {
 		code = exitNeedsRepair
 	}
+	stderr = server.ExitReasonWriter(stderr)
 	switch {
 	case errors.Is(err, cli.ErrAlreadyReported) || errors.Is(err, server.ErrAlreadyLogged):
 	case settings.IsLogFormatJSON(cmd.Flags()):

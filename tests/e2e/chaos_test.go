@@ -121,14 +121,15 @@ func (c *chaosTest) run(duration time.Duration) {
 		c.campaign.completedCalls.Load(), faults, longest)
 }
 
-// injectProcessFault pauses, terminates or kills random processes, brings them back, and returns the name of the fault.
+// injectProcessFault pauses, terminates or kills random processes, or breaks their logs. It brings them back, and returns the
+// name of the fault.
 func (c *chaosTest) injectProcessFault(r *rand.Rand) string {
 	all := slices.Concat(c.nodes, c.routers)
 	var victims []*proctest.Process
 	for _, i := range r.Perm(len(all))[:1+r.IntN(len(all))] {
 		victims = append(victims, all[i])
 	}
-	switch r.IntN(4) {
+	switch r.IntN(5) {
 	case 0:
 		c.signalAll(victims, syscall.SIGSTOP)
 		time.Sleep(time.Duration(r.Int64N(int64(4 * time.Second))))
@@ -143,6 +144,14 @@ func (c *chaosTest) injectProcessFault(r *rand.Rand) string {
 		}
 		proctest.StartAll(c.t, victims)
 		return "terminated " + strconv.Itoa(len(victims))
+	case 2:
+		fault := []proctest.LogFault{proctest.StalledLog, proctest.ClosedLog}[r.IntN(2)]
+		// The checks of the audit log need the logs of the routers.
+		victims = slices.DeleteFunc(victims, func(p *proctest.Process) bool { return slices.Contains(c.routers, p) })
+		c.restartWithLogFault(victims, fault)
+		time.Sleep(time.Duration(r.Int64N(int64(2 * time.Second))))
+		c.restartWithLogFault(victims, "")
+		return string(fault) + " the logs of " + strconv.Itoa(len(victims))
 	default:
 		for _, p := range victims {
 			p.Kill(c.t)
@@ -151,6 +160,15 @@ func (c *chaosTest) injectProcessFault(r *rand.Rand) string {
 		proctest.StartAll(c.t, victims)
 		return "killed " + strconv.Itoa(len(victims))
 	}
+}
+
+// restartWithLogFault kills processes, and waits until they are ready again despite the fault.
+func (c *chaosTest) restartWithLogFault(victims []*proctest.Process, fault proctest.LogFault) {
+	for _, p := range victims {
+		p.Kill(c.t)
+		p.LogFault = fault
+	}
+	proctest.StartAll(c.t, victims)
 }
 
 func (c *chaosTest) signalAll(victims []*proctest.Process, s syscall.Signal) {

@@ -24,18 +24,31 @@ const maxConcurrentScrapes = 4
 
 // NewRegistry returns a registry with the build, Go runtime and process metrics. In "stockade dev", each node has
 // its own registry.
-func NewRegistry(version string) *prometheus.Registry {
+func (p *Process) NewRegistry() *prometheus.Registry {
 	registry := prometheus.NewRegistry()
 	build := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name:        "stockade_build_info",
 		Help:        "Always 1. The labels identify the build.",
-		ConstLabels: prometheus.Labels{"version": version, "go_version": runtime.Version()},
+		ConstLabels: prometheus.Labels{"version": p.version, "go_version": runtime.Version()},
 	}, func() float64 { return 1 })
 	// The live heap distinguishes a leak from memory that the runtime has not released yet.
 	liveHeap := collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile(`^/gc/heap/live:bytes$`)}
 	goRuntime := collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(liveHeap))
 	registry.MustRegister(build, goRuntime, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	registry.MustRegister(p.newDroppedLogRecordsCounter())
 	return registry
+}
+
+func (p *Process) newDroppedLogRecordsCounter() prometheus.Collector {
+	return prometheus.NewCounterFunc(prometheus.CounterOpts{
+		Name: "stockade_log_records_dropped_total",
+		Help: "Log records that this process dropped, because the reader of its standard error was too slow or had exited.",
+	}, func() float64 {
+		if p.logQueue == nil {
+			return 0
+		}
+		return float64(p.logQueue.dropped.Load())
+	})
 }
 
 // withClusterLabel adds a "cluster" label with the cluster ID to each series, so that one Prometheus server can

@@ -42,13 +42,18 @@ var ErrAlreadyLogged = errors.New("logged")
 type Process struct {
 	Log *slog.Logger
 	// Announce is the last step of the startup, so a script that waits for its output finds the address file. It may be nil.
+	// Its error is only logged, because the reader of the output must not be able to stop the process.
 	Announce func() error
 
+	exitLog          *slog.Logger // It logs why the process exits. See ExitReasonWriter.
+	logQueue         *LogQueue    // It is nil if the log is written directly, as in tests.
 	logLevel         slog.LevelVar
 	settings         settings.Values
 	version          string
 	fatalServiceErrs chan error // Receives the fatal error of a service.
 	memory           memoryMonitor
+
+	pendingNotifications chan struct{} // It has one element for each notification that systemd has not read.
 
 	mu       sync.Mutex // Held during shutdown and by WithShutdownBlocked.
 	services []*Service
@@ -58,11 +63,14 @@ type Process struct {
 func NewProcess(s settings.Values, version string, w io.Writer) *Process {
 	p := &Process{settings: s, version: version, fatalServiceErrs: make(chan error)}
 	_ = p.logLevel.UnmarshalText([]byte(s.Text("log-level"))) // The value was validated when it was loaded.
-	options := &slog.HandlerOptions{Level: &p.logLevel}
-	if s.Text("log-format") == "json" {
-		p.Log = slog.New(slog.NewJSONHandler(w, options))
-	} else {
-		p.Log = slog.New(slog.NewTextHandler(w, options))
+	p.pendingNotifications = make(chan struct{}, maxPendingNotifications)
+	isJSON := s.Text("log-format") == "json"
+	p.Log = newLogger(w, isJSON, &p.logLevel)
+	p.exitLog = p.Log
+	if queue, ok := w.(*LogQueue); ok {
+		queue.isJSON.Store(isJSON)
+		p.logQueue = queue
+		p.exitLog = newLogger(ExitReasonWriter(queue), isJSON, &p.logLevel)
 	}
 	return p
 }
@@ -80,7 +88,7 @@ func (p *Process) Run(ctx context.Context, start, whenReady func(context.Context
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
 		// The first error matters more than those of the shutdown, but it does not explain a late exit.
 		if stopErr := p.stop(); errors.Is(stopErr, errShutdownStuck) {
-			p.Log.Error(stopErr.Error())
+			p.exitLog.Error(stopErr.Error())
 		}
 		return err
 	}
@@ -124,9 +132,9 @@ func (p *Process) startAndRunUntilDone(ctx context.Context, start, whenReady fun
 // marked with ErrAlreadyLogged.
 func (p *Process) logFatal(err error) error {
 	if errors.Is(err, clusterconfig.ErrRemoved) { // An operator has asked for this.
-		p.Log.Warn("stopping: " + err.Error())
+		p.exitLog.Warn("stopping: " + err.Error())
 	} else {
-		p.Log.Error("fatal error: " + ExplainPermissionError(err).Error())
+		p.exitLog.Error("fatal error: " + ExplainPermissionError(err).Error())
 	}
 	return errors.Join(ErrAlreadyLogged, err)
 }
@@ -152,9 +160,22 @@ func (p *Process) startUntilReady(ctx context.Context, start, whenReady func(con
 		}
 	}
 	if p.Announce != nil {
-		return p.Announce()
+		p.announce(ctx)
 	}
 	return nil
+}
+
+// announce calls Announce, and waits until it returns or ctx ends. If the output is stalled, the goroutine ends with the process.
+func (p *Process) announce(ctx context.Context) {
+	result := make(chan error, 1)
+	go func() { result <- p.Announce() }()
+	select {
+	case <-ctx.Done():
+	case err := <-result:
+		if err != nil {
+			p.Log.Warn("the process is ready, but cannot print its addresses", "error", err)
+		}
+	}
 }
 
 // checkReady returns nil if every service is strictly ready. Otherwise, the error describes the first shard
@@ -169,13 +190,6 @@ func (p *Process) checkReady(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// notifySystemd sends a state change to systemd. It does nothing unless the process runs as a Type=notify unit.
-func (p *Process) notifySystemd(state string) {
-	if _, err := daemon.SdNotify(false, state); err != nil {
-		p.Log.Warn("cannot notify systemd", "state", state, "error", err)
-	}
 }
 
 // waitForLoadBalancers makes /readyz fail, and then waits for loadBalancerDrainDelay if a load balancer needs to

@@ -33,6 +33,7 @@ type Process struct {
 	Dir           string   // holds the log and the address file
 	CommandPrefix []string // a command that runs the binary, such as nsenter
 	Command       []string // if set, the whole command line of a program that writes no address file
+	LogFault      LogFault // if set, a fault of the log's reader
 
 	StartCommand func(*exec.Cmd) error // if set, replaces exec.Cmd.Start
 
@@ -66,6 +67,11 @@ func (p *Process) Start(t *testing.T) {
 	}
 	p.Cmd = exec.Command(command[0], command[1:]...)
 	p.Cmd.Stdout, p.Cmd.Stderr = log, log
+	if p.LogFault != "" {
+		pipe := openFaultyLog(t, p.LogFault)
+		defer func() { _ = pipe.Close() }() // The process has its own copy.
+		p.Cmd.Stdout, p.Cmd.Stderr = pipe, pipe
+	}
 	// The leftovers of a killed "stockade dev" are removed with the directory. The process gets the default of GOGC,
 	// which CI raises for its other programs.
 	p.Cmd.Env = append(os.Environ(), "TMPDIR="+p.Dir, "GOGC=")

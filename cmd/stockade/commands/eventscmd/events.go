@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -175,7 +176,7 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	default:
 		w.Sink = &exporter.File{Path: e.destination, InitialCursor: e.startCursor, Log: log}
 	}
-	registry := server.NewRegistry(cmd.Root().Version)
+	registry := process.NewRegistry()
 	w.RegisterMetrics(registry)
 	if e.metricsAddr != "" {
 		if err := server.ServeMetrics(cmd.Context(), e.metricsAddr, registry, log); err != nil {
@@ -231,6 +232,9 @@ func (e *eventsCommand) printEvents(cmd *cobra.Command, c *client.Client) error 
 		}
 		if err == nil && event.Type != "" {
 			err = encoder.Encode(&event)
+			if errors.Is(err, syscall.EPIPE) { // The reader has exited, as "head" does, so the command fails without a message.
+				return cli.ErrAlreadyReported
+			}
 		}
 		if rejection, ok := errors.AsType[*client.Error](err); ok && errors.Is(err, client.EventsCompacted) {
 			return fmt.Errorf("some events are no longer retained, or the cluster was restored from a backup: "+
