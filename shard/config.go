@@ -140,7 +140,7 @@ func DefaultConfig() Config {
 		},
 		Storage: Storage{
 			Snapshots:   raftgroup.SnapshotPolicy{CheckInterval: 30 * time.Second, Entries: 16_384, Adaptive: true},
-			SegmentSize: 16 << 20,
+			SegmentSize: wal.DefaultSegmentSize,
 			CacheSize:   64,
 			EraseEvery:  12 * time.Hour,
 		},

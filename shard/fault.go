@@ -40,8 +40,9 @@ func (e *stateMachineError) Unwrap() error { return e.error }
 // if its data is corrupt or has diverged from the other nodes, if it is a copy of a running node, or if it is no
 // longer a member.
 func RestartWouldFailAgain(err error) bool {
-	var damage *wal.DamageError
-	return errors.As(err, &damage) || errors.Is(err, peernet.ErrDuplicateNode) || errors.Is(err, clusterconfig.ErrRemoved)
+	_, hasDamagedData := errors.AsType[*wal.DamageError](err)
+	_, hasDamagedConfig := errors.AsType[*clusterconfig.DamageError](err)
+	return hasDamagedData || hasDamagedConfig || errors.Is(err, peernet.ErrDuplicateNode) || errors.Is(err, clusterconfig.ErrRemoved)
 }
 
 var errDiskFull = errors.New("the disk is full")

@@ -280,9 +280,7 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 	}
 
 	flipBit(t, file+".cut", 0)
-	if x := runInspect(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "is not a backup, or its header is corrupt") {
-		t.Errorf("inspecting a backup with a corrupt header returned %+v, want one report about the header", x)
-	}
+	runCLI(t, "inspect", file+".cut").ExpectCodeAndStderr(t, exitError, "is not a backup", "use another file")
 
 	restored := dev("--nodes", "3")
 	t.Setenv("STOCKADE_OPS_URL", "http://"+restored.Ops)

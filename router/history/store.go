@@ -131,8 +131,18 @@ func (s *Store) open() error {
 			s.db.Store(db)
 			s.file = file
 		}
+		if err != nil && file != nil && lacksMetaPages(s.path) {
+			return fmt.Errorf("%w: %w", bbolterrors.ErrInvalid, err)
+		}
 		return err
 	})
+}
+
+// lacksMetaPages reports whether a file ends within the two pages that start every bbolt file. bbolt has no error
+// value for that.
+func lacksMetaPages(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Size() > 0 && info.Size() < int64(2*os.Getpagesize())
 }
 
 // markIfEmpty calls markStoreAsNew if nothing has been written to the file.

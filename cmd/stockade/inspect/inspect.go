@@ -340,8 +340,8 @@ func (c *Contents) readSnapshot(path string, listSKUs bool) error {
 		h, err = raftfsm.VerifySnapshotChecksums(f)
 	}
 	if errors.Is(err, raftfsm.ErrSnapshotDamaged) && filepath.Base(path) != snapshots.StateFile {
-		c.Damage = append(c.Damage, path+" is not a backup, or its header is corrupt. Use another copy of this backup, or an older backup")
-		return nil
+		return fmt.Errorf("%s is not a backup or an intact snapshot: unpack it first if it is compressed or encrypted, "+
+			"and otherwise use another file", path)
 	}
 	if errors.Is(err, raftfsm.ErrSnapshotDamaged) {
 		return c.recordDamage(snapshots.NewDamageError(filepath.Dir(filepath.Dir(filepath.Dir(path))), path, err))

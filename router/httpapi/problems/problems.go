@@ -244,9 +244,9 @@ var nonRejectionDefinitions = []definition{
 	}},
 	{Explanation: api.Explanation{
 		Code: BackupDamaged, Status: http.StatusBadRequest,
-		Title: "Backup corrupt or incomplete",
+		Title: "Backup unreadable",
 		What:  "The request body is not a backup, is truncated, or fails its checksum.",
-		Do:    "Check the file with stockade backup verify. Use another copy or an older backup.",
+		Do:    "Unpack a compressed or encrypted backup first. Otherwise, check the file with stockade backup verify, and use another copy or an older backup.",
 	}},
 	{Explanation: api.Explanation{
 		Code: BackupSettingsMismatch, Status: http.StatusConflict,

@@ -3,6 +3,7 @@ package clusterconfig
 import (
 	"crypto/rand"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -59,6 +60,10 @@ type identity struct {
 	Incarnation string          `json:"incarnation"`
 	Shards      int             `json:"shards"`
 	Created     time.Time       `json:"created"`
+
+	// EarlierCluster is an earlier revision of cluster.json, which only Salvage uses. A replay of the log needs some revision
+	// to start from, and a single node has no other copy. It is empty until a release after ab3582da has started the node.
+	EarlierCluster json.RawMessage `json:"earlier_cluster,omitempty"`
 }
 
 // dataDir is a data directory that this process has locked.
@@ -173,8 +178,7 @@ func (id identity) checkMatches(want identity, path string) error {
 		return fmt.Errorf("data directory %s belongs to a cluster with %d shards, but this node is configured for %d: the number of shards cannot be changed; start with --shards %d",
 			path, id.Shards, want.Shards, id.Shards)
 	case !validIncarnation(id.Incarnation):
-		return fmt.Errorf("%s is corrupt: the incarnation must be %d hex digits; restore the file, or start as a new node with an empty data directory",
-			where, 2*incarnationBytes)
+		return newCorruptionError(where, fmt.Errorf("the incarnation must be %d hex digits", 2*incarnationBytes))
 	}
 	return nil
 }
@@ -194,10 +198,8 @@ func (d *dataDir) checkEmpty() error {
 				return err
 			}
 		case clusterFile, ShardsDir, WALDir:
-			return fmt.Errorf("data directory %s contains %s but no %s, so the node's identity is lost: "+
-				`put the original %s back, or move the directory away, run "stockade cluster replace" for this node, `+
-				"and start it with an empty directory (docs/operations/recovery.md#replace-a-node)",
-				d.path, e.Name(), nodeFile, nodeFile)
+			problem := fmt.Sprintf("is missing although the directory contains %s, so the node's identity is lost", e.Name())
+			return &DamageError{Path: d.filePath(nodeFile), Problem: problem}
 		default:
 			return fmt.Errorf("data directory %s is not empty and is not a Stockade data directory (it contains %q but no %s): set --data-dir to an empty or new directory",
 				d.path, e.Name(), nodeFile)

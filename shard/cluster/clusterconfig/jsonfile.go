@@ -35,14 +35,14 @@ func writeJSON(path string, v any) error {
 }
 
 // readJSON reads a file that writeJSON wrote into v, and verifies its checksum. found is false if the file does not
-// exist.
+// exist. It returns a *DamageError if the file is corrupt.
 func readJSON(path string, v any) (found bool, err error) {
 	data, err := atomicfile.ReadFile(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return false, nil
 	case errors.Is(err, atomicfile.ErrFileTooLarge):
-		return false, fmt.Errorf("%s is corrupt (%w): restore the file, or start as a new node with an empty data directory", path, err)
+		return false, newCorruptionError(path, err)
 	case err != nil:
 		return false, err
 	}
@@ -51,7 +51,7 @@ func readJSON(path string, v any) (found bool, err error) {
 		err = json.Unmarshal(inner, v) // Fields from later versions are ignored.
 	}
 	if err != nil {
-		return false, fmt.Errorf("%s is corrupt or was edited manually (%w): restore the file, or start as a new node with an empty data directory", path, err)
+		return false, newCorruptionError(path, err)
 	}
 	return true, nil
 }

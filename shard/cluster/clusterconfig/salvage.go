@@ -15,7 +15,7 @@ import (
 )
 
 // SalvagedDir is the readable part of a data directory's identity and configuration. A field is zero if the file that
-// contains it is lost.
+// contains it is lost. Without cluster.json, Cluster can be an earlier revision.
 type SalvagedDir struct {
 	DirInfo
 	ClusterID string
@@ -44,6 +44,7 @@ func Salvage(path string) (s SalvagedDir, err error) {
 		s.NodeID = id.NodeID
 		s.Incarnation = id.Incarnation[:shortIncarnationLen]
 		s.ClusterID = id.ClusterID
+		s.Cluster = id.parseEarlierCluster() // A readable cluster.json replaces it.
 	}
 	var file clusterJSON
 	if s.salvageJSON(filepath.Join(path, clusterFile), &file) {

@@ -77,6 +77,31 @@ func TestEveryDamageIsFound(t *testing.T) {
 	}
 }
 
+// A crash cannot shorten a preallocated file, so a cut frame is not a torn write, and later frames may be lost.
+func TestTruncatedActiveSegmentIsFound(t *testing.T) {
+	dir := t.TempDir()
+	j, err := wal.Open(testConfig(dir, nil))
+	check(t, err)
+	for index := range uint64(3) {
+		check(t, j.Log(0).StoreLog(&raft.Log{Index: index + 1, Term: 1, Data: bytes.Repeat([]byte("x"), 100)}))
+	}
+	check(t, j.Close())
+	path := filepath.Join(dir, "journal", "000001.log")
+	whole, err := os.ReadFile(path)
+	check(t, err)
+	used := len(bytes.TrimRight(whole, "\x00"))
+	for size := 7; size < used; size += 8 { // Frames end at multiples of 8 bytes.
+		check(t, os.WriteFile(path, whole[:size], 0o600))
+		_, openErr := wal.Open(testConfig(dir, nil))
+		_, readErr := wal.OpenReader(filepath.Dir(path), testShards)
+		for _, err := range []error{openErr, readErr} {
+			if _, ok := errors.AsType[*wal.DamageError](err); !ok {
+				t.Fatalf("opening a segment with %d of %d used bytes returned %v, want a DamageError", size, used, err)
+			}
+		}
+	}
+}
+
 // A vote is stored atomically, and the replicas of a re-created WAL withhold their votes.
 func TestVotes(t *testing.T) {
 	dir := t.TempDir()

@@ -43,7 +43,8 @@
 //
 // # Trade-offs
 //
-// If the last frame was acknowledged and later corrupted, it cannot be distinguished from a torn write.
+// If the last frame was acknowledged and later corrupted, it cannot be distinguished from a torn write. A truncation of the
+// active segment is detected unless the file ends exactly between two frames, as a short segment of an early release can.
 //
 // A write that fails or times out stops the node and is never retried. After a failed fsync the kernel drops the
 // unwritten data, so the next fsync would succeed without having written it. Only the creation of a segment in the

@@ -50,11 +50,17 @@ func IsAccessError(err error) bool {
 // repairPreconditionAdvice is the part of the repair advice that says what to verify before moving any data away.
 const repairPreconditionAdvice = "check the disk, and run stockade health against another node to confirm that the cluster is healthy without this node. Only if it is, "
 
+// recoveryAdvice ends the repair advice. It is for the case that no other node can rebuild this one.
+const recoveryAdvice = "If no healthy node has the data, as on a single node, move nothing: " +
+	`create a backup from the data directory with "stockade cluster recover", and restore it ` +
+	"(docs/operations/recovery.md#repair-corrupt-data)"
+
 // damageError returns a *DamageError for a file of the WAL, with advice on how to rebuild the node.
 func (wal *WAL) damageError(path string, offset int64, format string, args ...any) error {
 	return &DamageError{Path: path, Offset: offset, Problem: fmt.Sprintf(format, args...), Repair: fmt.Sprintf(
 		"To repair the node, "+repairPreconditionAdvice+"move the directory %s away and restart the node. "+
-			"All of its replicas are then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete", wal.cfg.Dir)}
+			"All of its replicas are then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete. "+
+			recoveryAdvice, wal.cfg.Dir)}
 }
 
 // ErrHung is wrapped by errors about a write that does not return.

@@ -200,8 +200,21 @@ func (l *loader) loadSegment(s *segment) error {
 	if s == w.active && bytes.HasPrefix(content[s.usedBytes:], endMark(w.position)) {
 		return wal.damageError(s.path, -1, "the segment that follows this one is missing or unreadable")
 	}
+	if s == w.active && len(content) < wal.cfg.SegmentSize && endsInsideFrame(content[s.usedBytes:], w.position) {
+		return wal.damageError(s.path, s.usedBytes, "the file was truncated inside a frame, so acknowledged writes may be missing")
+	}
 	w.expectLastFrame(s)
 	return nil
+}
+
+// endsInsideFrame reports whether the rest of a segment is the beginning of the frame with the given position. A torn
+// write cannot cause that, because the file is preallocated. The size of the file alone proves no truncation, because
+// stored data can have shorter segments.
+func endsInsideFrame(rest []byte, position uint64) bool {
+	if len(rest) < frameHeaderLen {
+		return slices.ContainsFunc(rest, func(b byte) bool { return b != 0 })
+	}
+	return binary.LittleEndian.Uint64(rest[8:]) == position && frameSizeAt(rest, 0) == 0
 }
 
 // checkNoFramesAfterEnd searches for a valid frame after the apparent end of the WAL, which would prove that an

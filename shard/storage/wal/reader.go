@@ -31,7 +31,7 @@ type Reader struct {
 
 // OpenReader opens a WAL for reading, and verifies it as Open does.
 func OpenReader(dir string, shards int) (*Reader, error) {
-	r := &Reader{wal: newWAL(Config{Dir: dir, Shards: shards, Files: readOnly{}})}
+	r := &Reader{wal: newWAL(Config{Dir: dir, Shards: shards, SegmentSize: DefaultSegmentSize, Files: readOnly{}})}
 	_, err := r.wal.writer.load()
 	if err == nil {
 		err = r.summarize()
@@ -130,6 +130,9 @@ func ReadSegment(path string, entry func(shard int, l *raft.Log)) (s SegmentStat
 	}
 	if at := findValidFrame(content, s.UsedBytes, begin, wal.votes.walID); at >= 0 {
 		return s, wal.damageError(path, s.UsedBytes, "an unreadable frame is followed by a valid one (at offset %d)", at)
+	}
+	if s.Frames > 0 && s.Size < DefaultSegmentSize && endsInsideFrame(content[s.UsedBytes:], begin+uint64(s.UsedBytes)) {
+		return s, wal.damageError(path, s.UsedBytes, "the file was truncated inside a frame")
 	}
 	return s, nil
 }

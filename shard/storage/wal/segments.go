@@ -11,6 +11,9 @@ import (
 )
 
 const (
+	// DefaultSegmentSize is the size of a node's segments, in bytes. Only tests use another one.
+	DefaultSegmentSize = 16 << 20
+
 	segmentSuffix = ".log"
 
 	// endMarkLen is the space that a segment keeps for its end mark. A segment that grew would fail on a full disk.

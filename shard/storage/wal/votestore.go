@@ -217,6 +217,9 @@ func createVotesFileWithNewID(cfg Config) (id []byte, err error) {
 func (wal *WAL) loadVotes() error {
 	path := wal.votes.path()
 	err := callAndRecover(func() error {
+		if info, err := os.Stat(path); err == nil && info.Size() == 0 { // Bolt would try to initialize it.
+			return errors.New("the file is empty")
+		}
 		options := boltOptions()
 		options.ReadOnly = true
 		db, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options})

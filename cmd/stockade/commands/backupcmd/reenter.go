@@ -76,6 +76,9 @@ func (c *reenterCommand) prepare(cmd *cobra.Command, args []string) error {
 	if c.plan != nil {
 		return nil
 	}
+	if err := cli.CheckBackupPath(cmd, args[0]); err != nil {
+		return err
+	}
 	if c.idFile == "" {
 		c.idFile = args[0] + "-ids.jsonl"
 	}

@@ -1,6 +1,7 @@
 package backupcmd
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -36,6 +37,9 @@ so you can run the command as a scheduled check.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if maxAge <= 0 {
 				return cli.UsageErrorf(cmd, "--max-age must be positive")
+			}
+			if err := cli.CheckBackupPath(cmd, args[0]); err != nil {
+				return err
 			}
 			verify, checksAge := verifyFile, cmd.Flags().Changed("max-age")
 			if info, err := os.Stat(args[0]); err == nil && info.IsDir() {
@@ -84,6 +88,9 @@ func verifyFile(cmd *cobra.Command, path string) (takenAt time.Time, err error) 
 	progressBar := cli.NewProgressReader(cmd, file)
 	defer progressBar.Clear()
 	header, totals, err := raftfsm.VerifyBackup(progressBar, nil)
+	if errors.Is(err, raftfsm.ErrBackupDamaged) {
+		return time.Time{}, fmt.Errorf("%s: %w; use another copy of this backup, or an older backup", path, err)
+	}
 	if err != nil {
 		return time.Time{}, fmt.Errorf("%s: %w", path, err)
 	}

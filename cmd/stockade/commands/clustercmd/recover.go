@@ -75,6 +75,9 @@ shows the time from which data may be missing, and asks for confirmation.`,
 }
 
 func (o *recoverOptions) run(cmd *cobra.Command, dirs []string) error {
+	if err := cli.CheckBackupPath(cmd, o.lastBackup); err != nil {
+		return err
+	}
 	if isSameFile(o.to, o.lastBackup) {
 		return cli.UsageErrorf(cmd, "--to would replace the last backup: choose a new file")
 	}

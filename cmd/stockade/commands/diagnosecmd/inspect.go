@@ -43,6 +43,9 @@ still changing.`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: cli.CompleteFiles,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := cli.CheckBackupPath(cmd, args[0]); err != nil {
+				return err
+			}
 			x, err := inspect.Read(args[0], entries, skus)
 			if err != nil {
 				return err

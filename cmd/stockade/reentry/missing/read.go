@@ -52,8 +52,8 @@ func Read(ctx context.Context, backupPath string, paths []string, progress func(
 	err := meter.readFile(ctx, backupPath, func(content io.Reader) error {
 		reader := bufio.NewReaderSize(content, bufferBytes)
 		if start, err := reader.Peek(backupMagicLen); (err == nil || errors.Is(err, io.EOF)) && !raftfsm.IsBackup(start) {
-			return fmt.Errorf("the first argument, %s, is not a backup: pass the backup that you restored first, and then the other files",
-				backupPath)
+			return fmt.Errorf("the first argument, %s, is not a backup: pass the backup that you restored first, and then the other files; "+
+				"unpack the backup if it is compressed or encrypted", backupPath)
 		}
 		b, err := readBackup(backupPath, reader)
 		if err != nil {
