@@ -192,7 +192,7 @@ func (stalledReceiver) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestStalledReceiverDoesNotDelayTheStop(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		e := New("http://receiver", "", "", slog.New(slog.DiscardHandler))
 		e.receiver.client.Transport = stalledReceiver{}
 		endSpans(e, 1)

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
+
+	"stockade/internal/testutil/simtime"
 )
 
 // logReader is the reader of a log, whose faults a test controls.
@@ -69,7 +71,7 @@ func overfillLog(q *LogQueue, excess int) {
 
 func TestStalledLogDropsAndCountsRecords(t *testing.T) {
 	values := nodeSettings(t, "--log-format", "json", "--log-level", "error")
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		reader := &logReader{resume: make(chan struct{})}
 		q := NewLogQueue(reader)
 		defer q.Close()
@@ -93,7 +95,7 @@ func TestStalledLogDropsAndCountsRecords(t *testing.T) {
 }
 
 func TestFailedLogWritesAreReportedOnTheirOwnLine(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		reader := &logReader{isFailing: true, room: 3}
 		q := NewLogQueue(reader)
 		fmt.Fprintln(q, "first")
@@ -111,7 +113,7 @@ func TestFailedLogWritesAreReportedOnTheirOwnLine(t *testing.T) {
 
 func TestFatalErrorReachesASlowReaderThroughAFullQueue(t *testing.T) {
 	values := nodeSettings(t)
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		reader := &logReader{timePerWrite: logFlushTimeout / 7}
 		q := NewLogQueue(reader)
 		overfillLog(q, 1)
@@ -129,7 +131,7 @@ func TestFatalErrorReachesASlowReaderThroughAFullQueue(t *testing.T) {
 }
 
 func TestExitDoesNotWaitForAStalledLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		reader := &logReader{resume: make(chan struct{})}
 		defer close(reader.resume)
 		q := NewLogQueue(reader)
@@ -145,7 +147,7 @@ func TestExitDoesNotWaitForAStalledLog(t *testing.T) {
 
 func TestStalledAnnouncementDoesNotDelayTheStop(t *testing.T) {
 	values := nodeSettings(t)
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		reader := &logReader{resume: make(chan struct{})}
 		defer close(reader.resume)
 		ctx, stop := context.WithCancel(t.Context())
