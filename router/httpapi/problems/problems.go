@@ -246,7 +246,7 @@ var nonRejectionDefinitions = []definition{
 		Code: BackupDamaged, Status: http.StatusBadRequest,
 		Title: "Backup unreadable",
 		What:  "The request body is not a backup, is truncated, or fails its checksum.",
-		Do:    "Unpack a compressed or encrypted backup first. Otherwise, check the file with stockade backup verify, and use another copy or an older backup.",
+		Do:    "Unpack a compressed or encrypted backup first. Otherwise, run stockade backup verify, and use another backup.",
 	}},
 	{Explanation: api.Explanation{
 		Code: BackupSettingsMismatch, Status: http.StatusConflict,

@@ -366,6 +366,6 @@ func (l *Log) DivergenceError(index uint64) error {
 // intact.
 func ReplicaRepairAdvice(dir string) string {
 	return fmt.Sprintf("To repair the replica, "+repairPreconditionAdvice+
-		"move the directory %s away and restart the node. The replica is then rebuilt from the other nodes. Keep the moved directory until the rebuild is complete. "+
-		recoveryAdvice, dir)
+		"move the directory %s away and restart the node. The replica is then rebuilt from the other nodes. "+
+		"Keep the moved directory until the rebuild is complete. "+recoveryAdvice, dir)
 }
