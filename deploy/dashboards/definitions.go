@@ -104,7 +104,7 @@ func serviceDashboard() Dashboard {
 					shardQuery(`max by (shard) (stockade_raft_queue_commands)`), nil},
 				{"Idempotent replays", "Retried requests per second that returned the stored result for their idempotency key.", Graph, PerSecond,
 					singleQuery(whileScraped(`sum(rate(stockade_router_replays_total[$__rate_interval]))`), "replays"), nil},
-				{"Request body memory", "Used part of each process's memory budget for request bodies. Medium and large requests have half of the budget each, and small requests do not count.", Graph, Ratio,
+				{"Request and response memory", "Used part of each process's memory budgets for medium requests, large requests and large responses. Small ones do not count.", Graph, Ratio,
 					singleQuery(`stockade_http_body_memory_bytes / stockade_http_body_memory_limit_bytes`, "{{instance}} {{size}}"), redThreshold(1)},
 			}},
 			eventsRow(),

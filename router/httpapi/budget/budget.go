@@ -183,13 +183,13 @@ func (c *Claim) HasBlockedOthersSince(at time.Time) bool {
 
 var (
 	usedDesc = prometheus.NewDesc("stockade_http_body_memory_bytes",
-		"Estimated memory of the requests in progress that count against the budget for request bodies, by request size.",
+		"Estimated memory of the medium and large requests in progress, and of the large responses that are not written yet.",
 		[]string{"size"}, nil)
 	limitDesc = prometheus.NewDesc("stockade_http_body_memory_limit_bytes",
-		"Memory budget for request bodies, by request size.",
+		"Memory budget for medium requests, large requests and large responses.",
 		[]string{"size"}, nil)
 	rejectionsDesc = prometheus.NewDesc("stockade_http_body_rejections_total",
-		"Requests that were rejected because the memory budget for request bodies was used up, by request size.",
+		"Requests that were rejected, and responses that were aborted, because their memory budget was used up.",
 		[]string{"size"}, nil)
 )
 
