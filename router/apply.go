@@ -96,8 +96,12 @@ func (r *Router) readAttempt(ctx context.Context, w *Write) (*Attempt, error) {
 	a := &Attempt{Change: w.Change}
 	isRequired := w.Change.Need(api.TimeOf(r.logTime())) == plan.StateRequired
 	if !isRequired {
+		timeout := r.OptionalReadTimeout()
+		if deadline, ok := ctx.Deadline(); ok {
+			timeout = min(timeout, time.Until(deadline)/4)
+		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, r.OptionalReadTimeout())
+		ctx, cancel = context.WithTimeout(ctx, timeout)
 		defer cancel()
 	}
 	anchor, err := r.ReadAtAnchor(ctx, w.Change.SKU)
@@ -191,19 +195,28 @@ func (r *core) keyAtAnchor(sku, clientKey string, key allocator.Key) StoredKey {
 // proposePlanned applies a command that requires the state of an attempt. It returns errPlanOutdated if that state is gone.
 func (r *skuOps) proposePlanned(ctx context.Context, a *Attempt, cmd allocator.Command) (SKUChangeResult, error) {
 	res, err := r.proposeAtAnchor(ctx, a.Change.SKU, cmd)
-	if rejection, ok := errors.AsType[*Rejection](err); ok && !rejection.Replayed {
-		wasDeleted := rejection.Code == allocator.CodeSKUNotFound && a.Before != nil
-		if wasDeleted || rejection.Code == allocator.CodePreconditionFailed {
-			err = errPlanOutdated
-		}
+	if a.isDeleted(err) || isNewConflict(err) {
+		err = errPlanOutdated
 	}
 	return res, err
+}
+
+// isDeleted reports whether the error of a command shows that the SKU was deleted after the attempt had read it.
+func (a *Attempt) isDeleted(err error) bool {
+	rejection, ok := errors.AsType[*Rejection](err)
+	return ok && !rejection.Replayed && rejection.Code == allocator.CodeSKUNotFound && a.Before != nil
+}
+
+// isNewConflict reports whether a command has failed a precondition, as opposed to replaying such a failure.
+func isNewConflict(err error) bool {
+	rejection, ok := errors.AsType[*Rejection](err)
+	return ok && !rejection.Replayed && rejection.Code == allocator.CodePreconditionFailed
 }
 
 // proposePlannedPolicy is like proposePlanned, but also waits until all shards use the resulting policy.
 func (r *skuOps) proposePlannedPolicy(ctx context.Context, a *Attempt, cmd allocator.Command) (SKUChangeResult, error) {
 	res, err := r.proposePlanned(ctx, a, cmd)
-	if err == nil && !res.Created {
+	if err == nil {
 		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(res.SKU), res.internalPolicyVersion)
 	}
 	return res, err

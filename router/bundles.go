@@ -58,9 +58,15 @@ func SettingsAsPatch(anchor *allocator.BucketReport) api.PatchSKURequest {
 	return want
 }
 
-// checkComponents returns an *Invalid if a component does not exist or is itself a bundle.
-func (r *core) checkComponents(ctx context.Context, components []api.Component) error {
+// checkComponents returns an *Invalid if a new component does not exist or is itself a bundle. It skips the current components, so
+// that the end of a bundle's sale does not depend on their shards.
+func (r *core) checkComponents(ctx context.Context, components, current []api.Component) error {
+	ctx, cancel := r.withDeadlineTimer(ctx)
+	defer cancel()
 	for i, c := range components {
+		if slices.ContainsFunc(current, func(known api.Component) bool { return known.SKU == c.SKU }) {
+			continue
+		}
 		sku := allocator.SKU(c.SKU)
 		anchor, err := r.dispatcher.ReadBucket(ctx, allocator.AnchorShard(sku, r.anchorShardCount), sku, true)
 		switch {

@@ -53,7 +53,7 @@ func (r *Router) preparePatch(ctx context.Context, req *PatchSKURequest, a *Atte
 	if err := a.requireVersion(req.IfMatch); err != nil {
 		return err
 	}
-	put := PutSKURequest{SKU: req.SKU}
+	put := PutSKURequest{SKU: req.SKU, CurrentComponents: a.Before.Settings.Components}
 	put.PatchSKURequest = SettingsAsPatch(a.Anchor) // Change may edit the components in place.
 	if err := req.Change(&put.PatchSKURequest); err != nil {
 		return err

@@ -20,8 +20,14 @@ func (r *skuOps) SetPaused(ctx context.Context, sku string, paused bool) (SKUCha
 // Pause is SetPaused for a client's pause.
 func (r *Router) Pause(ctx context.Context, sku string) (SKUChangeResult, error) {
 	return r.Apply(ctx, &Write{
-		Change:    plan.Change{SKU: sku, Paused: new(true)},
-		Send:      func(ctx context.Context, _ *Attempt) (SKUChangeResult, error) { return r.SetPaused(ctx, sku, true) },
+		Change: plan.Change{SKU: sku, Paused: new(true)},
+		Send: func(ctx context.Context, a *Attempt) (SKUChangeResult, error) {
+			res, err := r.SetPaused(ctx, sku, true)
+			if !r.recordsPauses() { // Only the versions show whether the command has paused the SKU.
+				res.HasPaused = err == nil && a.Before != nil && !a.Before.Paused && res.Version == a.Version+1
+			}
+			return res, err
+		},
 		ReadsBack: true,
 	})
 }

@@ -37,7 +37,11 @@ func (r *Router) PlanAndPutSKU(ctx context.Context, req *PutSKURequest, checks P
 
 // preparePut checks a PUT against the state of an attempt, and completes the attempt's change.
 func (r *Router) preparePut(ctx context.Context, req *PutSKURequest, checks PutChecks, a *Attempt) error {
-	if err := r.checkPolicy(ctx, &req.PatchSKURequest); err != nil {
+	var currentComponents []api.Component
+	if a.Before != nil {
+		currentComponents = a.Before.Settings.Components
+	}
+	if err := r.checkPolicy(ctx, &req.PatchSKURequest, currentComponents); err != nil {
 		return err
 	}
 	complete := req.PutSKURequest
@@ -65,17 +69,17 @@ func (r *Router) preparePut(ctx context.Context, req *PutSKURequest, checks PutC
 }
 
 // sendPut sends the command of a PUT.
-func (r *Router) sendPut(ctx context.Context, cmd allocator.PutSKU, a *Attempt) (res SKUChangeResult, err error) {
+func (r *Router) sendPut(ctx context.Context, cmd allocator.PutSKU, a *Attempt) (SKUChangeResult, error) {
 	// The fingerprint describes only the request, so it does not include the value that the SKU keeps.
 	if planned := a.Change.Policy; planned != nil && !api.IsTracked(planned.Tracked) {
 		cmd.Policy.Untracked = true
 	}
 	r.requirePlannedState(&cmd, a)
+	res, err := r.proposePut(ctx, &cmd)
 	failsOwnCondition := cmd.IfNoneMatch && a.Before != nil || cmd.IfMatch != 0 && cmd.IfMatch != a.Version
-	if failsOwnCondition || cmd.PlannedVersion == 0 && !cmd.PlannedAbsent { // A conflict is then the response.
-		res, err = r.proposePut(ctx, &cmd)
-	} else {
-		res, err = r.proposePlannedPolicy(ctx, a, &cmd)
+	requiresPlan := cmd.PlannedVersion != 0 || cmd.PlannedAbsent
+	if a.isDeleted(err) || isNewConflict(err) && requiresPlan && !failsOwnCondition {
+		err = errPlanOutdated
 	}
 	res.Put = &cmd
 	return res, err

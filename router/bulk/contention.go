@@ -2,11 +2,13 @@ package bulk
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"stockade/internal/sleep"
 	"stockade/router/api"
+	"stockade/router/httpapi/problems"
 )
 
 // A change of a policy requires the version that it has planned, so other edits can defeat it again and again. This file keeps a
@@ -23,6 +25,12 @@ const (
 func (a *Action) mayCloseSales() bool {
 	change, _ := a.asChange() // The first attempt has validated the rules.
 	return change.MayCloseSale()
+}
+
+// isContention reports whether an error is a contendedError.
+func isContention(err error) bool {
+	problem, ok := errors.AsType[*problems.Error](err)
+	return ok && problem.Code == problems.Overloaded
 }
 
 // isContended reports whether only conflicts have kept the attempt from finishing a SKU.

@@ -2,8 +2,10 @@ package bulk
 
 import (
 	"context"
+	"time"
 
 	"stockade/allocator"
+	"stockade/internal/sleep"
 	"stockade/router"
 	"stockade/router/plan"
 )
@@ -115,7 +117,18 @@ func (a editAction) resolveOutdatedPlan(ctx context.Context, t *skuTask, sku *al
 	return nil
 }
 
+// revert does not give up after conflicts if it may close a sale that the change has opened.
 func (a editAction) revert(ctx context.Context, t *skuTask) error {
+	deadline := time.Now().Add(contentionTimeout)
+	for {
+		err := a.tryToRevert(ctx, t)
+		if !isContention(err) || !a.job.header.mayCloseSales() || time.Now().After(deadline) || !sleep.For(ctx, contentionBackoff) {
+			return err
+		}
+	}
+}
+
+func (a editAction) tryToRevert(ctx context.Context, t *skuTask) error {
 	return retryWithFreshSKU(ctx, a.job.router, t, func(sku *allocator.BucketReport) error {
 		needed, err := a.needsRevert(sku, &t.step)
 		switch {
@@ -173,7 +186,7 @@ func retryWithFreshSKU(ctx context.Context, r *router.Router, t *skuTask, do fun
 }
 
 // readSKU returns a task's SKU. The first call after planning reuses the read of the plan, if that is the stored
-// plan. The read may be outdated, but it leads only to a command that requires the planned version.
+// plan. The read may be outdated, but it leads only to a pause, or to a command that requires the planned version.
 func readSKU(ctx context.Context, r *router.Router, t *skuTask) (allocator.BucketReport, error) {
 	sku := t.skuAtPlanTime
 	t.skuAtPlanTime = nil

@@ -159,11 +159,11 @@ func (p *Preview) planRound(ctx context.Context, skus []string) error {
 }
 
 // readStates reads the SKUs that exist. Most objections need only the anchor shards, so it continues with those if another shard
-// is unreachable.
+// is unreachable. The dry run of a change that needs no state reads only those.
 func (p *Preview) readStates(ctx context.Context, skus []string) (map[string]*plan.State, error) {
 	states := make(map[string]*plan.State, len(skus))
 	add := func(stock *router.Stock) { states[string(stock.Anchor.SKU)] = p.Router.StateOf(stock) }
-	if p.stockErr == nil {
+	if p.stockErr == nil && p.change.Need(p.now) != plan.StateUnneeded {
 		p.stockErr = p.read(ctx, p.Router.ForEachStock, skus, add)
 		if p.stockErr == nil {
 			return states, nil

@@ -124,6 +124,7 @@ func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketRepor
 ) (router.SKUChangeResult, error) {
 	req := &router.PutSKURequest{SKU: string(sku.SKU), Key: key, IfMatch: sku.Policy.PublicVersion()}
 	req.PatchSKURequest = settings
+	req.CurrentComponents, _ = router.ComponentsAndMetadata(sku)
 	return r.PutSKU(ctx, req)
 }
 

@@ -52,7 +52,7 @@ type undoPreview struct {
 	allowed  plan.Allowed
 	progress *Progress
 	summary  plan.Summary
-	// needsStock is false for the undo of a pause or a resume, whose objection needs only the anchor shards.
+	// needsStock is false for the undo of a pause or a resume, whose preview lacks only a number of units without the stock.
 	needsStock bool
 	lacksStock bool           // Only the anchor shards have responded.
 	bundles    router.Bundles // The bundles of the SKUs that the undo may delete, after the rounds so far.

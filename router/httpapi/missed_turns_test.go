@@ -18,7 +18,7 @@ import (
 	"stockade/shard/backup"
 )
 
-// TestInterruptedDrawMatchesMissedTurns sends random pauses, stops, edits and restores. A diary records every second in which a SKU
+// TestInterruptedDrawMatchesMissedTurns sends random pauses, stops, edits and restores. A separate record has every second in which a SKU
 // could not sell. A resume must meet the objection exactly if one of those seconds lies in the draw, and the SKU has unsold units.
 func TestInterruptedDrawMatchesMissedTurns(t *testing.T) {
 	suite.Require(t, suite.Slow)
@@ -47,7 +47,7 @@ func TestInterruptedDrawMatchesMissedTurns(t *testing.T) {
 	}
 }
 
-// These are the verdicts of the diary about opening a SKU.
+// These are the verdicts of the record about opening a SKU.
 const (
 	missedTurns    = "missed turns"
 	noMissedTurn   = "no missed turn"
@@ -56,8 +56,8 @@ const (
 
 const oneSecond = api.Time(1000)
 
-// diarySKU is what the test has noted about a SKU. It never comes from a read of the SKU.
-type diarySKU struct {
+// notedSKU is what the test has noted about a SKU. It never comes from a read of the SKU.
+type notedSKU struct {
 	name               string
 	drawStart, drawEnd api.Time
 	pausedAt           api.Time // It is zero unless the SKU is paused.
@@ -66,7 +66,7 @@ type diarySKU struct {
 	closedSeconds      []api.Time // The seconds in which the SKU could not sell, and which no resume has settled.
 }
 
-func (s *diarySKU) verdict() string {
+func (s *notedSKU) verdict() string {
 	isInDraw := func(second api.Time) bool { return second < s.drawEnd && s.drawStart < second+oneSecond }
 	switch {
 	case !slices.ContainsFunc(s.closedSeconds, isInDraw):
@@ -77,14 +77,14 @@ func (s *diarySKU) verdict() string {
 	return missedTurns
 }
 
-// drawDiary is the test's own record of a cluster.
-type drawDiary struct {
-	skus           []diarySKU
+// drawRecord is the test's own record of a cluster.
+type drawRecord struct {
+	skus           []notedSKU
 	isStopped      bool
 	stoppedSeconds []api.Time // The seconds of the current stop.
 }
 
-func (d drawDiary) clone() drawDiary {
+func (d drawRecord) clone() drawRecord {
 	d.skus = slices.Clone(d.skus)
 	for i := range d.skus {
 		d.skus[i].closedSeconds = slices.Clone(d.skus[i].closedSeconds)
@@ -94,7 +94,7 @@ func (d drawDiary) clone() drawDiary {
 }
 
 // notePassing records the seconds between two times.
-func (d *drawDiary) notePassing(from, until api.Time) {
+func (d *drawRecord) notePassing(from, until api.Time) {
 	for second := from; second < until; second += oneSecond {
 		if d.isStopped {
 			d.stoppedSeconds = append(d.stoppedSeconds, second)
@@ -111,27 +111,27 @@ func (d *drawDiary) notePassing(from, until api.Time) {
 type drawWorld struct {
 	*harness
 	rand     *rand.Rand
-	diary    drawDiary
+	record   drawRecord
 	outcomes map[string]int
 	requests []string
 
 	// These fields are the last backup.
 	backupHeader raftfsm.BackupHeader
 	backupShards [][]byte
-	backupDiary  drawDiary
+	backupRecord drawRecord
 }
 
 func newDrawWorld(t *testing.T, seed uint64, outcomes map[string]int) *drawWorld {
 	w := &drawWorld{harness: newHarness(t), rand: testseed.NewRand(seed), outcomes: outcomes}
-	sku := diarySKU{name: "created-paused", pausedAt: w.now(), unsoldUnits: 1}
+	sku := notedSKU{name: "created-paused", pausedAt: w.now(), unsoldUnits: 1}
 	w.importFile("paused=true", "sku,on_hand\ncreated-paused,1\n")
-	w.diary.skus = append(w.diary.skus, sku)
+	w.record.skus = append(w.record.skus, sku)
 	for _, name := range []string{"shoe", "hat"} {
 		w.createSKU(name, 1)
-		w.diary.skus = append(w.diary.skus, diarySKU{name: name, unsoldUnits: 1})
+		w.record.skus = append(w.record.skus, notedSKU{name: name, unsoldUnits: 1})
 	}
-	for i := range w.diary.skus {
-		w.scheduleDraw(&w.diary.skus[i])
+	for i := range w.record.skus {
+		w.scheduleDraw(&w.record.skus[i])
 	}
 	w.takeBackup()
 	w.wait(1)
@@ -152,25 +152,25 @@ func (w *drawWorld) note(format string, args ...any) {
 
 func (w *drawWorld) wait(seconds int) {
 	until := w.now() + api.Time(seconds)*oneSecond
-	w.diary.notePassing(w.now(), until)
+	w.record.notePassing(w.now(), until)
 	w.advanceTo(until)
 }
 
-// step runs a random action, which takes a second, and then compares the pauses with the diary.
+// step runs a random action, which takes a second, and then compares the pauses with the record.
 func (w *drawWorld) step() {
-	sku := &w.diary.skus[w.rand.IntN(len(w.diary.skus))]
-	actions := []func(*diarySKU){
+	sku := &w.record.skus[w.rand.IntN(len(w.record.skus))]
+	actions := []func(*notedSKU){
 		w.pause, w.pause, w.resume, w.resume, w.resume, w.edit, w.scheduleDraw, w.scheduleDraw, w.changeStock, w.changeStock,
-		func(*diarySKU) { w.wait(w.rand.IntN(30)) },
-		func(*diarySKU) { w.stopSales() },
-		func(*diarySKU) { w.resumeSales() },
-		func(*diarySKU) { w.resumeSales() },
-		func(*diarySKU) { w.takeBackup() },
-		func(*diarySKU) { w.restoreBackup() },
+		func(*notedSKU) { w.wait(w.rand.IntN(30)) },
+		func(*notedSKU) { w.stopSales() },
+		func(*notedSKU) { w.resumeSales() },
+		func(*notedSKU) { w.resumeSales() },
+		func(*notedSKU) { w.takeBackup() },
+		func(*notedSKU) { w.restoreBackup() },
 	}
 	actions[w.rand.IntN(len(actions))](sku)
 	w.wait(1)
-	for _, want := range w.diary.skus {
+	for _, want := range w.record.skus {
 		if got := w.skuDocument(want.name); got.Paused != (want.pausedAt != 0) || got.PausedAt != want.pausedAt {
 			w.t.Fatalf("SKU %s has paused=%t and paused_at=%s, want %+v", want.name, got.Paused, got.PausedAt, want)
 		}
@@ -178,21 +178,21 @@ func (w *drawWorld) step() {
 }
 
 // setPaused sends a pause or a resume, through the single route or as a bulk change.
-func (w *drawWorld) setPaused(sku *diarySKU, action, query string) *testResponse {
+func (w *drawWorld) setPaused(sku *notedSKU, action, query string) *testResponse {
 	if w.rand.IntN(2) == 0 {
 		return w.send("POST", "/v1/skus/"+sku.name+"/"+action+query, "")
 	}
 	return w.send("POST", "/v1/bulk"+query, fmt.Sprintf(`{"skus":[%q],"paused":%t}`, sku.name, action == "pause"))
 }
 
-func (w *drawWorld) pause(sku *diarySKU) {
+func (w *drawWorld) pause(sku *notedSKU) {
 	w.setPaused(sku, "pause", "").wantStatus(http.StatusOK)
 	if sku.pausedAt == 0 {
 		sku.pausedAt = w.now()
 	}
 }
 
-func (w *drawWorld) resume(sku *diarySKU) {
+func (w *drawWorld) resume(sku *notedSKU) {
 	response := w.setPaused(sku, "resume", "")
 	if sku.pausedAt == 0 {
 		response.wantStatus(http.StatusOK)
@@ -208,11 +208,11 @@ func (w *drawWorld) resume(sku *diarySKU) {
 	}
 	response.wantStatus(http.StatusOK)
 	sku.pausedAt = 0
-	sku.closedSeconds = slices.Clone(w.diary.stoppedSeconds) // Only the end of the stop settles those.
+	sku.closedSeconds = slices.Clone(w.record.stoppedSeconds) // Only the end of the stop settles those.
 }
 
 // edit changes the length of the draw, or a field that has nothing to do with it.
-func (w *drawWorld) edit(sku *diarySKU) {
+func (w *drawWorld) edit(sku *notedSKU) {
 	n := 1 + w.rand.IntN(20)
 	field := "low_at"
 	if w.rand.IntN(3) == 0 {
@@ -223,7 +223,7 @@ func (w *drawWorld) edit(sku *diarySKU) {
 }
 
 // scheduleDraw sets a start between two actions, because a turn at the very time of a resume is neither missed nor kept.
-func (w *drawWorld) scheduleDraw(sku *diarySKU) {
+func (w *drawWorld) scheduleDraw(sku *notedSKU) {
 	seconds := 1 + w.rand.IntN(20)
 	sku.drawStart = w.now() + api.Time(w.rand.IntN(10))*oneSecond + oneSecond/2
 	sku.drawEnd = sku.drawStart + api.Time(seconds)*oneSecond
@@ -231,7 +231,7 @@ func (w *drawWorld) scheduleDraw(sku *diarySKU) {
 	w.send("PATCH", "/v1/skus/"+sku.name, rules).wantStatus(http.StatusOK)
 }
 
-func (w *drawWorld) changeStock(sku *diarySKU) {
+func (w *drawWorld) changeStock(sku *notedSKU) {
 	path := "/v1/skus/" + sku.name
 	switch choice := w.rand.IntN(8); {
 	case choice == 0 || sku.takesBackorders:
@@ -258,7 +258,7 @@ func (w *drawWorld) changeStock(sku *diarySKU) {
 
 func (w *drawWorld) stopSales() {
 	w.send("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
-	w.diary.isStopped = true
+	w.record.isStopped = true
 }
 
 // resumeSales ends a stop. step then checks which SKUs the request has paused.
@@ -269,9 +269,9 @@ func (w *drawWorld) resumeSales() {
 		allow += "," + api.ObjectionInterruptedDraw
 	}
 	w.send("POST", "/v1/cluster/resume-sales?allow="+allow, "").wantStatus(http.StatusOK)
-	for i := range w.diary.skus {
-		sku := &w.diary.skus[i]
-		if !w.diary.isStopped || sku.pausedAt != 0 {
+	for i := range w.record.skus {
+		sku := &w.record.skus[i]
+		if !w.record.isStopped || sku.pausedAt != 0 {
 			continue
 		}
 		if checksDraws {
@@ -283,13 +283,13 @@ func (w *drawWorld) resumeSales() {
 			sku.closedSeconds = nil
 		}
 	}
-	w.diary = drawDiary{skus: w.diary.skus}
+	w.record = drawRecord{skus: w.record.skus}
 }
 
 func (w *drawWorld) takeBackup() {
 	w.note("backup")
 	w.backupHeader = raftfsm.BackupHeader{TakenAt: w.shards.Now(), StoppedSince: w.members.Cluster().Sales.StoppedSince()}
-	w.backupDiary = w.diary.clone()
+	w.backupRecord = w.record.clone()
 	w.backupShards = nil
 	w.shards.Mu.Lock()
 	defer w.shards.Mu.Unlock()
@@ -308,9 +308,9 @@ func (w *drawWorld) restoreBackup() {
 	if _, err := w.members.Change(w.t.Context(), backup.StopOfRestore(&w.backupHeader)); err != nil {
 		w.t.Fatal(err)
 	}
-	w.diary = w.backupDiary.clone()
-	w.diary.isStopped = true
-	w.diary.notePassing(api.TimeOf(w.backupHeader.TakenAt), w.now())
+	w.record = w.backupRecord.clone()
+	w.record.isStopped = true
+	w.record.notePassing(api.TimeOf(w.backupHeader.TakenAt), w.now())
 	w.shards.Mu.Lock()
 	defer w.shards.Mu.Unlock()
 	for shard, snapshot := range w.backupShards {

@@ -105,6 +105,18 @@ func TestOnlyAChangeOfTheScheduleOutlastsManyEdits(t *testing.T) {
 	}
 }
 
+func TestUndoOfAnOpeningOutlastsManyEdits(t *testing.T) {
+	for edits, reverted := range map[int]int{100: 1, endlessEdits: 0} {
+		simtime.Test(t, func(t *testing.T) {
+			h := newHarness(t)
+			h.do("PATCH", "/v1/skus/mug", `{"sale_starts_at":"2999-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
+			mistake := h.postBulk("", `{"skus":["mug"],"rules":{"sale_starts_at":null}}`)
+			h.editBeforeCommands("mug", allocator.KindPutSKU, edits)
+			h.wantCounts("the undo", h.undoBulk(mistake), reverted, 0, 1-reverted)
+		})
+	}
+}
+
 func TestResumingAllSalesPausesADrawDespiteEdits(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newDrawHarness(t)

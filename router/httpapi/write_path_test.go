@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
@@ -258,6 +259,52 @@ func TestFailedDeletionRevertsItsPause(t *testing.T) {
 		if h.mug().Paused {
 			t.Errorf("the SKU is paused after %s, want it as before the deletion", want)
 		}
+	}
+}
+
+// TestFailedDeletionOpensNoSale pauses a SKU that the deletion has already paused, and reopens its sale.
+func TestFailedDeletionOpensNoSale(t *testing.T) {
+	h := newHarness(t)
+	h.endMugsWithExpiredReservation()
+	p := h.interleave(trialRequest{"DELETE", "/v1/skus/mug", ""}, allocator.KindDeleteSKU, func() {
+		h.do("POST", "/v1/skus/mug/pause", "").wantStatus(http.StatusOK)
+		h.do("PATCH", "/v1/skus/mug", `{"sale_ends_at":null}`).wantStatus(http.StatusOK)
+	}).wantProblem(http.StatusPreconditionFailed, "precondition-failed")
+	if !h.mug().Paused || !strings.Contains(p.Detail, "has paused the SKU") {
+		t.Errorf("the deletion returned %q and left %+v, want a paused SKU and an error that says so", p.Detail, h.mug())
+	}
+}
+
+func TestCreationOutlastsADeletion(t *testing.T) {
+	h := newHarness(t)
+	h.do("POST", "/v1/skus/mug/pause", "").wantStatus(http.StatusOK)
+	h.interleave(trialRequest{"PUT", "/v1/skus/mug", `{"on_hand":1}`}, allocator.KindPutSKU, func() {
+		h.do("DELETE", "/v1/skus/mug", "").wantStatus(http.StatusNoContent)
+	}, "If-None-Match: *").wantStatus(http.StatusCreated)
+}
+
+func TestEndOfABundleNeedsNoComponent(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		part, kit := skuAnchoredAt(1, "part"), skuAnchoredAt(0, "kit")
+		h.createSKU(part, 5)
+		h.do("PUT", "/v1/skus/"+kit, `{"components":[{"sku":"`+part+`","quantity":1}]}`).wantStatus(http.StatusCreated)
+		h.shards.SetDown(h.shards.Leader(1), true)
+		h.doTrial(trialRequest{"PATCH", "/v1/skus/" + kit, `{"sale_ends_at":"$now"}`}).wantStatus(http.StatusOK)
+		ended := h.postBulk("", `{"skus":["`+kit+`"],"rules":{"sale_ends_at":"`+h.fromNow(-time.Hour)+`"}}`)
+		h.wantCounts("the bulk change", bulkCounts(ended), 1, 0, 0)
+	})
+}
+
+func TestPauseIsAuditedBeforeFinalization(t *testing.T) {
+	var values []string
+	for _, h := range []*harness{newHarness(t), newUnfinalizedHarness(t)} {
+		h.enableAuditLog()
+		h.do("POST", "/v1/skus/mug/pause", "", "Request-Id: pause").wantStatus(http.StatusOK)
+		values = append(values, describeValues(h.auditEntry("pause", "")))
+	}
+	if values[0] != values[1] {
+		t.Errorf("the audit log has %s before the finalization, want %s", values[1], values[0])
 	}
 }
 

@@ -9,6 +9,6 @@
 //	objection  The change is valid, but probably harms.  fails, unless the request allows its code
 //	note       The result is correct, but worth knowing. succeeds, with a warning
 //
-// An emergency action meets no objection, and needs no state (see emergency.go). Summary adds up the plans of one request,
+// An emergency action meets no objection (see emergency.go). Summary adds up the plans of one request,
 // and has the rules that span SKUs.
 package plan

@@ -76,7 +76,7 @@ func (b *browser) checkResumeAfterFailedCheck() {
 	} 0`)
 	b.clickButton("Resume racer")
 	b.waitForText("could not check")
-	b.clickButton("Admit buyers")
+	b.clickButton("Apply without a check")
 	b.allow("interrupted-draw")
 	b.clickButton("Apply change")
 	b.waitForMessage("racer resumed.")

@@ -3673,7 +3673,8 @@ export class Stockade {
    * - The SKU is not a component of a bundle.
    *
    * An ended sale still accepts late confirmations, so Stockade pauses such a SKU before it deletes it. If the deletion
-   * then fails, Stockade resumes the SKU. Both steps raise the SKU's version.
+   * then fails, Stockade resumes the SKU, unless its sale was reopened in the meantime. Both steps raise the SKU's
+   * version.
    *
    * **Idempotency.** No key is needed. Retrying a successful deletion returns 404. The deletion discards the keys that
    * are scoped to the SKU, except those of shipments by time and of resets.
@@ -3695,7 +3696,8 @@ export class Stockade {
    * - The SKU is not a component of a bundle.
    *
    * An ended sale still accepts late confirmations, so Stockade pauses such a SKU before it deletes it. If the deletion
-   * then fails, Stockade resumes the SKU. Both steps raise the SKU's version.
+   * then fails, Stockade resumes the SKU, unless its sale was reopened in the meantime. Both steps raise the SKU's
+   * version.
    *
    * **Idempotency.** No key is needed. Retrying a successful deletion returns 404. The deletion discards the keys that
    * are scoped to the SKU, except those of shipments by time and of resets.

@@ -8,7 +8,7 @@ import {ask, el, json} from './ui.js';
 /** @typedef {import('./objections.js').Objection} Objection */
 /**
  * @typedef {{objections?: Objection[], warning?: string, interrupted_draws?: string[], divergence?: string, old_waitlist?: string,
- *   side_effects?: {shared_groups?: string[]}, emergency?: boolean}} Check
+ *   side_effects?: {shared_groups?: string[]}, emergency?: boolean, hasFailed?: boolean}} Check
  */
 /** @typedef {{skus?: string[], paused?: boolean, rules?: Record<string, any>}} Change */
 
@@ -25,7 +25,7 @@ export async function checkChange(change) {
     // The change itself reports an invalid field.
     if (status === 400) return {};
     if (status === 401 || status === 403) throw error;
-    return {warning: `Stockade could not check whether this change admits waiting buyers. ${error.message}`};
+    return {hasFailed: true, warning: `Stockade could not check whether this change admits waiting buyers. ${error.message}`};
   }
 }
 
@@ -58,8 +58,9 @@ export function warningsOf({objections = [], warning, divergence, old_waitlist: 
 }
 
 // questionFor returns the title and the button for the most serious part of a check.
-function questionFor(/** @type {Check} */ {objections, warning, divergence, side_effects: effects}) {
+function questionFor(/** @type {Check} */ {objections, warning, divergence, side_effects: effects, hasFailed}) {
   if (objections?.length) return {title: 'Apply this change anyway?', send: 'Apply change', danger: true};
+  if (hasFailed) return {title: 'Apply this change without a check?', send: 'Apply without a check', danger: true};
   if (warning) return {title: 'Admit waiting buyers?', send: 'Admit buyers', danger: true};
   if (effects?.shared_groups) return {title: 'Share the limit with other SKUs?', send: 'Share the limit', danger: true};
   if (divergence) return {title: 'Let the SKUs of a limit group differ?', send: 'Change anyway'};

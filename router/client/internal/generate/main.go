@@ -75,6 +75,7 @@ func templateFuncs(api *spec, syntax typeSyntax) template.FuncMap {
 	return template.FuncMap{
 		"type":             func(s *schema) string { return api.formatType(syntax, s) },
 		"phpType":          api.phpParameterType,
+		"isSwitch":         api.isSwitch,
 		"camel":            clientnames.CamelCase,
 		"pascal":           clientnames.PascalCase,
 		"pythonName":       clientnames.Python,

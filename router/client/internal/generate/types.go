@@ -165,10 +165,15 @@ func (api *spec) phpParameterType(f field) string {
 	switch {
 	case f.Required:
 		return api.phpNativeType(f.Schema)
-	case f.InQuery && slices.Contains(api.resolve(f.Schema).Enum, "true"):
+	case api.isSwitch(f):
 		return "bool|string|null" // For a string, PHP would convert false to an empty value, which a write rejects.
 	}
 	return "?" + api.phpNativeType(f.Schema)
+}
+
+// isSwitch reports whether an argument is a query parameter that is on or off.
+func (api *spec) isSwitch(f field) bool {
+	return f.InQuery && slices.Contains(api.resolve(f.Schema).Enum, "true")
 }
 
 // phpNativeType returns the type declaration that PHP checks at run time. It is less precise than the PHPDoc type.

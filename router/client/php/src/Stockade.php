@@ -229,13 +229,13 @@ class Stockade extends Client
      *     select only orders that have units of a tracked SKU left to ship.
      * @param string|null $sku Returns only reservations that contain units of this SKU. Returned and exchanged units do
      *     not count. Use `sku` alone to list all orders of a SKU.
-     * @param '' | '0' | '1' | 'false' | 'true'|null $ended Set to `1` to include reservations that expired or were
+     * @param bool|'' | '0' | '1' | 'false' | 'true'|null $ended Set to `1` to include reservations that expired or were
      *     canceled within the retention period.
      * @param 'any' | 'part'|null $spelling Relaxes how `buyer` and `reference` are matched. `any` ignores case,
      *     surrounding spaces and a leading `#`, so `ab12` finds `#AB12`. `part` finds values that contain all the words
      *     of your search, ignoring case, accents and punctuation. After the retention period of a confirmed
      *     reservation, `part` works like `any`.
-     * @param '' | '0' | '1' | 'false' | 'true'|null $open Set to `1` to omit confirmed reservations. The other
+     * @param bool|'' | '0' | '1' | 'false' | 'true'|null $open Set to `1` to omit confirmed reservations. The other
      *     parameters are then optional.
      * @return ReservationPage
      */
@@ -1264,7 +1264,8 @@ class Stockade extends Client
      * - The SKU is not a component of a bundle.
      *
      * An ended sale still accepts late confirmations, so Stockade pauses such a SKU before it deletes it. If the
-     * deletion then fails, Stockade resumes the SKU. Both steps raise the SKU's version.
+     * deletion then fails, Stockade resumes the SKU, unless its sale was reopened in the meantime. Both steps raise the
+     * SKU's version.
      *
      * **Idempotency.** No key is needed. Retrying a successful deletion returns 404. The deletion discards the keys
      * that are scoped to the SKU, except those of shipments by time and of resets.
@@ -1633,9 +1634,9 @@ class Stockade extends Client
      * nothing. Use a new key for each new change. You also need a new key to apply a change again after you have undone
      * it.
      *
-     * @param '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected, the objections,
-     *     whether waiting buyers would be admitted, and the effects on the stock, without changing anything. `reasons`
-     *     reports the SKUs that would be rejected.
+     * @param bool|'0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected, the
+     *     objections, whether waiting buyers would be admitted, and the effects on the stock, without changing
+     *     anything. `reasons` reports the SKUs that would be rejected.
      * @param list<string>|null $skus Selects SKUs by name, up to 100,000.
      * @param string|null $prefix Selects SKUs whose names start with this prefix.
      * @param string|null $search Selects SKUs that match all of these space-separated words, ignoring case. Each word
@@ -1658,7 +1659,7 @@ class Stockade extends Client
      * @param string|null $reference The reason for the change or the delivery number, up to 255 bytes.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
-     * @param '0' | '1' | 'false' | 'true'|null $list_rejected Set to `1` to get the rejected SKUs, each with its
+     * @param bool|'0' | '1' | 'false' | 'true'|null $list_rejected Set to `1` to get the rejected SKUs, each with its
      *     reason, in `rejected`.
      * @param bool|null $allow_negative Whether to accept a negative `delta` that exceeds the available stock of a SKU.
      *     The excess becomes a shortfall. Requires `delta`. The default is `false`.
@@ -1726,9 +1727,9 @@ class Stockade extends Client
      * @param string $id The ID of the bulk change or the import, from its response or from the audit log.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
-     * @param '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see what the undo would do, including the units
-     *     that it would put on sale, without changing anything.
-     * @param '0' | '1' | 'false' | 'true'|null $list_rejected Set to `1` to get the rejected SKUs, each with its
+     * @param bool|'0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see what the undo would do, including the
+     *     units that it would put on sale, without changing anything.
+     * @param bool|'0' | '1' | 'false' | 'true'|null $list_rejected Set to `1` to get the rejected SKUs, each with its
      *     reason, in `rejected`.
      * @param string|null $allow The codes of the objections to override, separated by commas. An unknown code gets 400.
      *     The parameter does not count toward the idempotency of a request, so you can repeat a rejected request with
