@@ -27,7 +27,8 @@ eventually() {
   done
 }
 
-# install_programs installs the Kubernetes programs if they are missing. Newer kubelets reject cgroups version 1.
+# install_programs installs the Kubernetes programs if they are missing. Version 1.34 is the newest in conda-forge.
+# Newer kubelets also reject cgroups version 1.
 install_programs() {
   PATH=$programs/bin:$PATH
   for tool in etcd coredns helm kubectl kubelet kube-apiserver kube-controller-manager kube-proxy kube-scheduler; do
