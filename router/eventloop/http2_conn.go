@@ -20,11 +20,8 @@ type http2Conn struct {
 	isEnding atomic.Bool
 	pingAcks chan struct{}
 
-	input frameScanner // Only Read uses it.
-
-	// Only Write uses these fields. net/http never calls it concurrently.
-	output        frameScanner
-	hasSentGoAway bool
+	input  frameScanner // Only Read uses it.
+	output frameScanner // Only Write uses it. net/http never calls Write concurrently.
 }
 
 // wrapIfHTTP2 returns c as an *http2Conn if it has negotiated HTTP/2, and nil otherwise.
@@ -58,8 +55,9 @@ func (c *http2Conn) Read(p []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *http2Conn) Write(p []byte) (int, error) {
-	if c.isEnding.Load() && !c.hasSentGoAway && c.output.isBetweenFrames() {
-		c.hasSentGoAway = true
+	// A second GOAWAY must not raise the last stream ID of the first one (RFC 9113, section 6.8).
+	if c.isEnding.Load() && !c.output.hasGoAway && c.output.isBetweenFrames() {
+		c.output.hasGoAway = true
 		if err := c.sendGoAway(); err != nil {
 			return 0, err
 		}

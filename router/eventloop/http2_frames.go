@@ -34,6 +34,8 @@ type frameScanner struct {
 	headerBytes       int // The part of header that has been seen.
 	payloadBytesLeft  int
 	needsContinuation bool // No other frame may follow before the header fields are complete.
+	hasFrame          bool // No frame may precede the first one, which is SETTINGS.
+	hasGoAway         bool
 }
 
 // scan advances over the next bytes of the sequence, and reports whether they acknowledge a PING.
@@ -51,6 +53,8 @@ func (s *frameScanner) scan(b []byte) (hasPingAck bool) {
 		s.payloadBytesLeft = int(s.header[0])<<16 | int(s.header[1])<<8 | int(s.header[2])
 		kind, flags := s.header[3], s.header[4]
 		s.needsContinuation = (kind == frameHeaders || kind == frameContinuation) && flags&flagEndHeaders == 0
+		s.hasFrame = true
+		s.hasGoAway = s.hasGoAway || kind == frameGoAway
 		hasPingAck = hasPingAck || kind == framePing && flags&flagAck != 0
 	}
 	return hasPingAck
@@ -58,5 +62,5 @@ func (s *frameScanner) scan(b []byte) (hasPingAck bool) {
 
 // isBetweenFrames reports whether a frame can be inserted at the current position.
 func (s *frameScanner) isBetweenFrames() bool {
-	return s.headerBytes == 0 && s.payloadBytesLeft == 0 && !s.needsContinuation
+	return s.hasFrame && s.headerBytes == 0 && s.payloadBytesLeft == 0 && !s.needsContinuation
 }
