@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"math"
 	"net/http"
@@ -13,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/net/http2"
@@ -91,12 +93,22 @@ func TestRetireHTTP2(t *testing.T) {
 	running.Wait()
 }
 
+// postWithoutResending lets the client change the connection only while the request is unsent. The client must do so if
+// GOAWAY arrives just after it has selected the connection.
 func postWithoutResending(ctx context.Context, client *http.Client, url string) error {
+	var isSent atomic.Bool
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { isSent.Store(true) }})
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader("body"))
 	if err != nil {
 		return err
 	}
-	request.GetBody = nil
+	getBody := request.GetBody
+	request.GetBody = func() (io.ReadCloser, error) {
+		if isSent.Load() {
+			return nil, errors.New("the server rejected a request that was already sent")
+		}
+		return getBody()
+	}
 	response, err := client.Do(request)
 	if err != nil {
 		return err
