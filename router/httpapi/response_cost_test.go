@@ -4,8 +4,10 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
+	"stockade/allocator"
 	"stockade/router/api"
 	"stockade/router/httpapi/budget"
 	"stockade/router/httpapi/problems"
@@ -97,5 +99,69 @@ func TestResponseClaimsMemoryUntilWritten(t *testing.T) {
 		if got := claimedBytes(b); got != 0 {
 			t.Errorf("%s: %d bytes are claimed after the response, want 0", r.URL, got)
 		}
+	}
+}
+
+// TestHTTP2ClaimsEveryResponseThatCanBlock matters because one connection can leave thousands of responses unread.
+func TestHTTP2ClaimsEveryResponseThatCanBlock(t *testing.T) {
+	h, b, _ := newHarnessWithLargeCart(t)
+	medium := h.do("POST", "/v1/reservations", cartOf(50)).wantReservation(http.StatusCreated).ID
+	h.health.ready = api.Readiness{Ready: true, Shards: make([]api.ShardReadiness, allocator.MaxShards)}
+	for i := range h.health.ready.Shards {
+		h.health.ready.Shards[i].Missing = strings.Repeat("x", 50)
+	}
+	unread := b.NewResponseClaim(true)
+	unread.Resize(1 << 30)
+	for _, tc := range []struct {
+		request          *http.Request
+		protoMajor, want int
+	}{
+		{newRequest("GET", "/v1/reservations/"+medium, ""), 1, http.StatusOK},
+		{newRequest("GET", "/v1/reservations/"+medium, ""), 2, http.StatusServiceUnavailable},
+		{newRequest("POST", "/v1/reservations", reserveOneDemo), 2, http.StatusCreated},
+		{newRequest("GET", "/readyz?verbose=1", ""), 2, http.StatusOK},
+	} {
+		tc.request.ProtoMajor = tc.protoMajor
+		w := &deadlineRecorder{ResponseRecorder: httptest.NewRecorder()}
+		port := h.admin
+		if isForDataPort(tc.request) {
+			port = h.data
+		}
+		port.ServeHTTP(w, tc.request)
+		if w.Code != tc.want {
+			t.Errorf("%s with HTTP/%d returned %d, want %d", tc.request.URL, tc.protoMajor, w.Code, tc.want)
+		}
+		if got, want := !w.deadline.IsZero(), tc.want == http.StatusServiceUnavailable; got != want {
+			t.Errorf("%s with HTTP/%d has its own write deadline: %t, want %t", tc.request.URL, tc.protoMajor, got, want)
+		}
+	}
+	if unread.Context().Err() != nil {
+		t.Error("a read or a one-line reservation aborted another response, want it to continue")
+	}
+}
+
+func TestEventStreamEndsInsteadOfAbortingWrite(t *testing.T) {
+	h, b, id := newHarnessWithLargeCart(t)
+	cursor := h.currentEventCursor()
+	h.do("POST", "/v1/reservations/"+id+"/confirm", "").wantStatus(http.StatusOK)
+	h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
+	readStream := func() string {
+		ctx, disconnect := context.WithCancel(t.Context())
+		defer disconnect()
+		w := disconnectingRecorder{httptest.NewRecorder(), disconnect}
+		h.data.ServeHTTP(w, newRequest("GET", "/v1/events?full=true&after="+cursor, "").WithContext(ctx))
+		return w.Body.String()
+	}
+	write := b.NewResponseClaim(false)
+	write.Resize(1 << 30)
+	if got := readStream(); got != "" {
+		t.Errorf("the stream sent %.200q, want it to end before the large event", got)
+	}
+	if write.Context().Err() != nil {
+		t.Error("the stream aborted the response to a write, want that response to continue")
+	}
+	write.Release()
+	if first, _, _ := strings.Cut(readStream(), "\n"); !strings.Contains(first, string(api.EventConfirmed)) {
+		t.Errorf("the resumed stream began with %.200q, want the confirmation", first)
 	}
 }

@@ -9,14 +9,14 @@ import (
 const (
 	// maxMediumResponseClaim covers a full batch of turns or purchase tokens, which buyers need before they can buy.
 	maxMediumResponseClaim = 1 << 20
-	// stalledAfter is the age from which a response must make room even for a read.
+	// stalledAfter is the age from which the response to a read must make room even for another read.
 	stalledAfter = 5 * time.Second
 )
 
 // ResponseClaim is the part of a budget that a large response uses until it is written. It is safe for concurrent use.
 //
 // The response to a write is never rejected, because the write has taken effect. The budget makes room for it by
-// revoking older claims, whose clients then get no complete response.
+// revoking older claims, whose clients then get no complete response. A read never revokes the claim of a write.
 type ResponseClaim struct {
 	budget  *Budget
 	isRead  bool
@@ -81,7 +81,9 @@ func (c *ResponseClaim) remove() {
 // makeRoom revokes other claims until c can have the given size, and reports whether it can. The caller holds the lock.
 func (c *ResponseClaim) makeRoom(bytes int64) bool {
 	now := time.Now()
-	c.revokeOthers(bytes, func(other *ResponseClaim) bool { return now.Sub(other.resizedAt) >= stalledAfter })
+	c.revokeOthers(bytes, func(other *ResponseClaim) bool {
+		return (other.isRead || !c.isRead) && now.Sub(other.resizedAt) >= stalledAfter
+	})
 	if !c.isRead {
 		c.revokeOthers(bytes, func(other *ResponseClaim) bool { return other.isRead })
 		c.revokeOthers(bytes, func(*ResponseClaim) bool { return true })

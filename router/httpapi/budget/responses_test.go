@@ -93,3 +93,13 @@ func TestStalledResponseMakesRoomForRead(t *testing.T) {
 		r.wantRevoked(0)
 	})
 }
+
+func TestReadNeverAbortsResponseOfWrite(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		r := newResponseClaims(t)
+		r.add(forWrite, 16, true)
+		time.Sleep(stalledAfter)
+		r.add(forRead, 1, false)
+		r.wantRevoked()
+	})
+}
