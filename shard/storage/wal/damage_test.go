@@ -3,9 +3,11 @@ package wal_test
 import (
 	"bytes"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -90,7 +92,7 @@ func TestTruncatedActiveSegmentIsFound(t *testing.T) {
 	whole, err := os.ReadFile(path)
 	check(t, err)
 	used := len(bytes.TrimRight(whole, "\x00"))
-	for size := 7; size < used; size += 8 { // Frames end at multiples of 8 bytes.
+	for size := range used {
 		check(t, os.WriteFile(path, whole[:size], 0o600))
 		_, openErr := wal.Open(testConfig(dir, nil))
 		_, readErr := wal.OpenReader(filepath.Dir(path), testShards)
@@ -99,6 +101,32 @@ func TestTruncatedActiveSegmentIsFound(t *testing.T) {
 				t.Fatalf("opening a segment with %d of %d used bytes returned %v, want a DamageError", size, used, err)
 			}
 		}
+	}
+}
+
+// TestShortLaterSegmentOpensWithAWarning uses a segment that ends with its last frame. Releases up to da2cdd2e left such a file
+// if they had reused a segment whose creation was interrupted.
+func TestShortLaterSegmentOpensWithAWarning(t *testing.T) {
+	var output strings.Builder
+	cfg := testConfig(t.TempDir(), nil)
+	cfg.Logger = slog.New(slog.NewTextHandler(&output, nil))
+	j, err := wal.Open(cfg)
+	check(t, err)
+	for index := range uint64(2) { // The second entry starts the second segment.
+		check(t, j.Log(0).StoreLog(&raft.Log{Index: index + 1, Term: 1, Data: make([]byte, testSegment/2)}))
+	}
+	check(t, j.Close())
+	path := filepath.Join(cfg.Dir, "000002.log")
+	stats, err := wal.ReadSegment(path, func(int, *raft.Log) {})
+	check(t, err)
+	check(t, os.Truncate(path, stats.UsedBytes))
+
+	j, err = wal.Open(cfg)
+	check(t, err)
+	last, err := j.Log(0).LastIndex()
+	check(t, errors.Join(err, j.Close()))
+	if last != 2 || !strings.Contains(output.String(), path) {
+		t.Errorf("the log ends at entry %d, and Open logged %q, want entry 2 and a warning about %s", last, &output, path)
 	}
 }
 

@@ -44,7 +44,8 @@
 // # Trade-offs
 //
 // If the last frame was acknowledged and later corrupted, it cannot be distinguished from a torn write. A truncation of the
-// active segment is detected unless the file ends exactly between two frames, as a short segment of an early release can.
+// active segment is damage, with one exception. If any file but the first ends exactly between two frames, Open only logs a
+// warning, because releases up to da2cdd2e could leave the same file without any loss (see isTruncated).
 //
 // A write that fails or times out stops the node and is never retried. After a failed fsync the kernel drops the
 // unwritten data, so the next fsync would succeed without having written it. Only the creation of a segment in the

@@ -200,21 +200,32 @@ func (l *loader) loadSegment(s *segment) error {
 	if s == w.active && bytes.HasPrefix(content[s.usedBytes:], endMark(w.position)) {
 		return wal.damageError(s.path, -1, "the segment that follows this one is missing or unreadable")
 	}
-	if s == w.active && len(content) < wal.cfg.SegmentSize && endsInsideFrame(content[s.usedBytes:], w.position) {
-		return wal.damageError(s.path, s.usedBytes, "the file was truncated inside a frame, so acknowledged writes may be missing")
+	if s == w.active && len(content) < wal.cfg.SegmentSize && isTruncated(s.fileNumber, content[s.usedBytes:], w.position) {
+		return wal.damageError(s.path, s.usedBytes, "the file was truncated, so acknowledged writes may be missing")
 	}
 	w.expectLastFrame(s)
 	return nil
 }
 
-// endsInsideFrame reports whether the rest of a segment is the beginning of the frame with the given position. A torn
-// write cannot cause that, because the file is preallocated. The size of the file alone proves no truncation, because
-// stored data can have shorter segments.
-func endsInsideFrame(rest []byte, position uint64) bool {
+// isTruncated reports whether a short segment has lost frames, given the bytes and the position after its last valid frame.
+//
+// The size alone is no proof. Releases up to da2cdd2e reused a segment whose creation was interrupted, and that file then grew
+// with each frame. Only the first file was always created atomically.
+func isTruncated(file uint32, rest []byte, position uint64) bool {
 	if len(rest) < frameHeaderLen {
-		return slices.ContainsFunc(rest, func(b byte) bool { return b != 0 })
+		return file == firstFileNumber || slices.ContainsFunc(rest, func(b byte) bool { return b != 0 })
 	}
 	return binary.LittleEndian.Uint64(rest[8:]) == position && frameSizeAt(rest, 0) == 0
+}
+
+// warnOfPossibleTruncation reports a short active segment for which isTruncated cannot rule out a loss.
+func (w *writer) warnOfPossibleTruncation() error {
+	size, err := w.active.Size()
+	if err == nil && size < int64(w.wal.cfg.SegmentSize) && size-w.active.usedBytes < frameHeaderLen {
+		w.wal.cfg.Logger.Warn("the active segment of the write-ahead log is too short; unless an early release created it, "+
+			"it was truncated and acknowledged writes may be missing, so check the disk and the latest orders", "path", w.active.path)
+	}
+	return err
 }
 
 // checkNoFramesAfterEnd searches for a valid frame after the apparent end of the WAL, which would prove that an

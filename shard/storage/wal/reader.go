@@ -131,8 +131,9 @@ func ReadSegment(path string, entry func(shard int, l *raft.Log)) (s SegmentStat
 	if at := findValidFrame(content, s.UsedBytes, begin, wal.votes.walID); at >= 0 {
 		return s, wal.damageError(path, s.UsedBytes, "an unreadable frame is followed by a valid one (at offset %d)", at)
 	}
-	if s.Frames > 0 && s.Size < DefaultSegmentSize && endsInsideFrame(content[s.UsedBytes:], begin+uint64(s.UsedBytes)) {
-		return s, wal.damageError(path, s.UsedBytes, "the file was truncated inside a frame")
+	file, _ := parseSegmentName(filepath.Base(path))
+	if s.Frames > 0 && s.Size < DefaultSegmentSize && isTruncated(file, content[s.UsedBytes:], begin+uint64(s.UsedBytes)) {
+		return s, wal.damageError(path, s.UsedBytes, "the file was truncated")
 	}
 	return s, nil
 }

@@ -16,6 +16,9 @@ const (
 
 	segmentSuffix = ".log"
 
+	// firstFileNumber is the number of the segment that is created together with the WAL.
+	firstFileNumber = 1
+
 	// endMarkLen is the space that a segment keeps for its end mark. A segment that grew would fail on a full disk.
 	endMarkLen = 16
 )

@@ -185,6 +185,9 @@ func (wal *WAL) loadForWriting() error {
 	if err != nil {
 		return err
 	}
+	if err := wal.writer.warnOfPossibleTruncation(); err != nil {
+		return err
+	}
 	if err := wal.watchFiles(); err != nil {
 		return err
 	}
@@ -221,7 +224,7 @@ func createEmptyWAL(cfg Config) error {
 	if err != nil {
 		return err
 	}
-	first := segmentRange{fileNumber: 1}
+	first := segmentRange{fileNumber: firstFileNumber}
 	path := segmentPath(tmpCfg.Dir, first.fileNumber)
 	if err := cfg.Files.Create(path, int64(cfg.SegmentSize), nil); err != nil {
 		return err
