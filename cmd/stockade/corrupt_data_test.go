@@ -21,6 +21,7 @@ import (
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/recovery"
 	"stockade/shard/shardrpc"
 	"stockade/tests/harness/apitest"
 )
@@ -107,6 +108,39 @@ func TestLostIdentityFilesNeedRepair(t *testing.T) {
 	files := readTree(t, own)
 	files["n1/cluster.json"] = readTree(t, other)["n1/cluster.json"]
 	expectNeedsRepair(files, "cluster.json is from cluster")
+}
+
+// TestRecoveryIgnoresAForeignIdentityFile checks that the backup never gets the ID and the secret of another cluster.
+func TestRecoveryIgnoresAForeignIdentityFile(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	ownDir := createUsedDataDir(t)
+	own, other := readTree(t, ownDir), readTree(t, createUsedDataDir(t))
+	info, _, err := clusterconfig.Inspect(ownDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	withoutSnapshots := maps.Clone(own)
+	maps.DeleteFunc(withoutSnapshots, func(name, _ string) bool { return strings.Contains(name, "/snapshots/") })
+	for foreign, remaining := range map[string]string{"cluster.json": "node.json", "node.json": "cluster.json"} {
+		for _, files := range []map[string]string{maps.Clone(own), maps.Clone(withoutSnapshots)} {
+			files[foreign] = other[foreign]
+			dir := writeTree(t, files)
+			expectRecoveryOfSoldStock(t, dir)
+			found, err := recovery.Recover([]string{dir}, "")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if found.Header.ClusterID != info.Cluster.ID || !strings.Contains(fmt.Sprint(found.Damage), foreign) {
+				t.Errorf("the backup is of cluster %s with the damage %v, want %s and a foreign %s",
+					found.Header.ClusterID, found.Damage, info.Cluster.ID, foreign)
+			}
+
+			delete(files, remaining)
+			if _, err := recovery.Recover([]string{writeTree(t, files)}, ""); err == nil || !strings.Contains(err.Error(), "original") {
+				t.Errorf("Recover with only a foreign %s returned %v, want the advice to put the original back", foreign, err)
+			}
+		}
+	}
 }
 
 // createUsedDataDir returns the data directory of a stopped single node, with a snapshot, later log entries and the status files.

@@ -47,15 +47,15 @@ func (r *Recovery) identifyNodes(dirs []string) (nodes []*node, err error) {
 		}
 	}
 	if r.Cluster == nil {
-		return nil, fmt.Errorf("no directory has a readable cluster configuration, so add the directory of any other node: %w",
-			errors.Join(r.Damage...))
+		return nil, fmt.Errorf("no directory has a readable cluster configuration, so add the directory of any other node, "+
+			"or put the original cluster.json back: %w", errors.Join(r.Damage...))
 	}
 	return nodes, nil
 }
 
 // identifyNode reads the identity in a data directory. It fails if the node is still running.
 func identifyNode(dir string) (*node, error) {
-	found, err := clusterconfig.Salvage(dir)
+	found, err := clusterconfig.Salvage(dir, func(shards int) ([]string, error) { return findServers(dir, shards) })
 	if err != nil {
 		return nil, err
 	}
