@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// maxQueuedLogBytes limits the records that wait for the log's reader. That is about 15,000 lines.
+	// maxQueuedLogBytes limits the records that wait for the log's reader. That is about 15,000 lines. The batch that the
+	// goroutine is writing does not count, and can be as large again.
 	maxQueuedLogBytes = 4 << 20
 	// logFlushTimeout is how long an exiting process waits for the log's reader to accept all records. The process
 	// then waits as long again for only its exit reason.
@@ -56,6 +57,12 @@ func NewLogQueue(out io.Writer) *LogQueue {
 func (q *LogQueue) Write(text []byte) (int, error) {
 	q.add(text, false)
 	return len(text), nil
+}
+
+// IsTerminal reports whether the queue's output declares itself a terminal, as the result of cli.ProtectIfTerminal does.
+func (q *LogQueue) IsTerminal() bool {
+	out, ok := q.out.(interface{ IsTerminal() bool })
+	return ok && out.IsTerminal()
 }
 
 // ExitReasonWriter returns the writer for the few records that say why the process exits. If log is a LogQueue, they
