@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/suite"
+	"stockade/raftfsm/format"
 )
 
 func (r *release) restoredFixturePath() string {
@@ -33,6 +34,10 @@ func TestReleaseFixturesAfterRestore(t *testing.T) {
 				run.post("/v1/skus/@camera/restock", `{"quantity":2}`)
 				run.reenter("@second", oneCamera)
 				run.expectField("/v1/reservations/$entry", "status", "waiting")
+				if r.format >= format.Version12 { // Earlier restores did not wait for a complete re-entry.
+					run.expectError("POST /v1/cluster/resume-sales", "", "", "missing-orders")
+					run.mustSucceed("PUT /v1/cluster/reenter/status", "", `{"complete":true}`)
+				}
 				run.switchSales("resume-sales")
 				run.expectField("/v1/reservations/$entry", "status", "reserved")
 				run.expect("@camera", stockTotals{OnHand: 3, Reserved: 1, Committed: 2})
@@ -62,7 +67,11 @@ func writeRestoredFixture(t *testing.T, r *release) {
 
 	node, driver := startFixtureNode(t, r)
 	driver.runs, run.driver = []*scenarioRun{run}, driver
-	runOwnCommand(t, node, "restore", backup, "--stop-sales", "--yes")
+	restore := []string{"restore", backup, "--yes"}
+	if r.format == format.Version11 { // Later releases always stop sales.
+		restore = append(restore, "--stop-sales")
+	}
+	runOwnCommand(t, node, restore...)
 	run.Values["backup"] = run.await("/v1/cluster", "restored_backup_id", func(id string) bool { return id != "<nil>" })
 	run.reenter("@first", oneCamera)
 	run.expect("@camera", stockTotals{OnHand: 1, Committed: 1})

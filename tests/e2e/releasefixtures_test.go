@@ -140,7 +140,7 @@ func restoreFixtureBackup(
 	restore(t, node.Node, file)
 	// A bulk job cannot be undone after a backup with several active shards was restored.
 	return slices.DeleteFunc(manifest.Runs, func(run *scenarioRun) bool {
-		return run.Scenario == bulkScenario || run.Scenario == datedBulkScenario || run.Scenario == importScenario
+		return slices.Contains([]string{bulkScenario, datedBulkScenario, bulkPauseScenario, importScenario}, run.Scenario)
 	})
 }
 
@@ -271,12 +271,15 @@ func expectSameResponses(driver *scenarioDriver, calls []recordedCall, ignored [
 	for _, recorded := range calls {
 		compare := func() error {
 			now := driver.send(recorded)
-			var want, got any
-			noError(t, json.Unmarshal(recorded.Response, &want))
-			noError(t, json.Unmarshal(now.Response, &got))
 			if now.Status != recorded.Status {
 				return fmt.Errorf("want status %d, but %v", recorded.Status, now)
 			}
+			if now.Status == http.StatusNoContent {
+				return nil
+			}
+			var want, got any
+			noError(t, json.Unmarshal(recorded.Response, &want))
+			noError(t, json.Unmarshal(now.Response, &got))
 			return firstDifference(recorded.Method+" "+recorded.Path+": response", want, got, ignored)
 		}
 		if hasStockLevels(recorded.Response) {

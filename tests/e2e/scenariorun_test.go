@@ -62,6 +62,9 @@ type recordedCall struct {
 	Status   int             `json:"status"`
 	Response json.RawMessage `json:"response,omitempty"`
 
+	Condition  string `json:"condition,omitempty"`   // a header, such as `If-Match: "1"`
+	MustReplay bool   `json:"must_replay,omitempty"` // whether each retry must be marked as a replay
+
 	header http.Header // of the response
 }
 
@@ -143,7 +146,12 @@ func (d *scenarioDriver) send(c recordedCall) recordedCall {
 		if c.Admin {
 			address = server.Ops
 		}
-		got, err := apitest.CallWith(d.client, c.Method, address, c.Path, c.Key, body)
+		request, err := apitest.NewRequest(c.Method, address, c.Path, c.Key, body)
+		noError(d.t, err)
+		if name, value, hasCondition := strings.Cut(c.Condition, ": "); hasCondition {
+			request.Header.Set(name, value)
+		}
+		got, err := apitest.Send(d.client, request)
 		c.Status = got.Status
 		c.Response = got.Body
 		c.header = got.Header
@@ -196,7 +204,8 @@ func (r *scenarioRun) String() string {
 	return fmt.Sprintf("scenario %q (%s), step %d", r.Scenario, r.Prefix, r.Done+1)
 }
 
-// request sends a request such as "POST /v1/skus/@mug/restock", after it has replaced the placeholders.
+// request sends a request such as "POST /v1/skus/@mug/restock", after it has replaced the placeholders. A conditional
+// header can follow the path after a space.
 func (r *scenarioRun) request(line, key, body string) recordedCall {
 	r.driver.t.Helper()
 	pairs := []string{"@", r.Prefix}
@@ -205,11 +214,12 @@ func (r *scenarioRun) request(line, key, body string) recordedCall {
 	}
 	expand := strings.NewReplacer(pairs...).Replace
 	method, path, _ := strings.Cut(expand(line), " ")
+	path, condition, _ := strings.Cut(path, " ")
 	isSearch := strings.HasPrefix(path, "/v1/reservations?")
 	dataPort := strings.HasPrefix(path, "/v1/reservations") && !isSearch || path == "/v1/waitlist" || path == "/v1/tokens" ||
 		strings.HasSuffix(path, "/admission")
 	return r.driver.send(recordedCall{
-		Admin: !dataPort, Method: method, Path: path, Key: expand(key), Body: json.RawMessage(expand(body)),
+		Admin: !dataPort, Method: method, Path: path, Key: expand(key), Body: json.RawMessage(expand(body)), Condition: condition,
 	})
 }
 
@@ -230,6 +240,16 @@ func (r *scenarioRun) post(path, body string) recordedCall {
 	c := r.mustSucceed("POST "+path, fmt.Sprintf("@key-%d", len(r.Keyed)), body)
 	r.Keyed = append(r.Keyed, c)
 	return c
+}
+
+// changeOnce is like post for any method. Each retry must be marked as a replay, because repeating the change would succeed too.
+// The version in the response then replaces "$version".
+func (r *scenarioRun) changeOnce(line, body string) {
+	r.driver.t.Helper()
+	c := r.mustSucceed(line, fmt.Sprintf("@key-%d", len(r.Keyed)), body)
+	c.MustReplay = true
+	r.Keyed = append(r.Keyed, c)
+	r.Values["version"] = c.field("version")
 }
 
 // create creates a SKU.
@@ -253,7 +273,13 @@ func (r *scenarioRun) confirm() recordedCall {
 // expectRejection checks that a reserve request fails with an error code.
 func (r *scenarioRun) expectRejection(body, code string) {
 	r.driver.t.Helper()
-	if c := r.request("POST /v1/reservations", "", body); c.field("code") != code {
+	r.expectError("POST /v1/reservations", "", body, code)
+}
+
+// expectError checks that a request fails with an error code.
+func (r *scenarioRun) expectError(line, key, body, code string) {
+	r.driver.t.Helper()
+	if c := r.request(line, key, body); c.field("code") != code {
 		r.driver.t.Errorf("%v: want the error %s, but %v", r, code, c)
 	}
 }
@@ -346,6 +372,9 @@ func (r *scenarioRun) retry() {
 		again := r.driver.send(first)
 		if again.Status != first.Status || again.field("id") != first.field("id") {
 			r.driver.t.Errorf("%v: first %v, but the retry returned %d %s", r, first, again.Status, again.Response)
+		}
+		if first.MustReplay && again.header.Get("Idempotent-Replayed") != "true" {
+			r.driver.t.Errorf("%v: want a replay, but the retry of %v", r, again)
 		}
 	}
 }

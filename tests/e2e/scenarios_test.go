@@ -52,6 +52,7 @@ var scenarios = []scenario{
 			r.expect("@mug", stockTotals{OnHand: 12, Reserved: 4})
 		},
 		func(r *scenarioRun) {
+			r.create("@mug", `{"on_hand":5}`) // Only a replay succeeds, because the SKU exists.
 			r.expectRejection(`{"sku":"@mug","quantity":1}`, "sku-paused")
 			r.post("/v1/skus/@mug/adjust", `{"delta":-3,"reason":"broken"}`)
 			r.mustSucceed("PATCH /v1/skus/@mug", "", `{"max_per_reservation":2}`)
@@ -454,6 +455,132 @@ var scenarios = []scenario{
 			r.expect("@other", stockTotals{OnHand: 2})
 		},
 	}},
+	{"retried PUT and PATCH", format.Version12, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.changeOnce("PUT /v1/skus/@lamp", `{"on_hand":5,"low_at":1}`)
+			r.changeOnce("PUT /v1/skus/@lamp", `{"low_at":2}`)
+			r.changeOnce(`PUT /v1/skus/@lamp If-Match: "$version"`, `{"low_at":3,"metadata":{"name":"Lamp"}}`)
+			r.changeOnce(`PATCH /v1/skus/@lamp If-Match: "$version"`, `{"low_at":4,"metadata":null}`)
+			r.changeOnce("PATCH /v1/skus/@lamp", `{"low_at":5}`)
+			r.changeOnce("PATCH /v1/skus/@lamp", `{"low_at":5}`) // This changes nothing, and neither does the next request.
+			r.changeOnce("PUT /v1/skus/@lamp If-Match: *", `{"low_at":5}`)
+			r.changeOnce("PUT /v1/skus/@shade If-None-Match: *", `{"on_hand":1}`)
+			r.changeOnce("PUT /v1/skus/@wrap", `{"tracked":false}`)
+			r.expect("@lamp", stockTotals{OnHand: 5})
+		},
+		func(r *scenarioRun) {
+			r.mustSucceed("PATCH /v1/skus/@lamp", "", `{"low_at":6,"max_per_reservation":1}`)
+		},
+		func(r *scenarioRun) {
+			r.expectError("PUT /v1/skus/@lamp", "@key-1", `{"low_at":7,"max_per_reservation":1}`, "idempotency-key-reused")
+			r.expectError("PATCH /v1/skus/@lamp", "@key-4", `{"low_at":7}`, "idempotency-key-reused")
+			r.expectField("/v1/skus/@lamp?consistency=strong", "low_at", "6")
+		},
+	}},
+	{"retried resume and reset of one buyer", format.Version12, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@coupon", `{"on_hand":5,"max_per_buyer":1}`)
+			r.Values["version"] = r.mustSucceed("POST /v1/skus/@coupon/pause", "", "").field("version")
+			r.changeOnce(`POST /v1/skus/@coupon/resume If-Match: "$version"`, "")
+			r.mustSucceed("POST /v1/skus/@coupon/pause", "", "")
+			r.changeOnce("POST /v1/skus/@coupon/resume", "")
+			r.reserve(`"sku":"@coupon","quantity":1,"buyer_id":"@ann"`)
+			r.confirm()
+			r.changeOnce("DELETE /v1/skus/@coupon/buyers/@ann", "")
+			r.expect("@coupon", stockTotals{OnHand: 5, Committed: 1})
+		},
+		func(r *scenarioRun) {
+			r.expectRejection(`{"sku":"@coupon","quantity":1}`, "buyer-required")
+			r.reserve(`"sku":"@coupon","quantity":1,"buyer_id":"@ann"`)
+			r.confirm()
+			r.mustSucceed("POST /v1/skus/@coupon/pause", "", "")
+			r.expect("@coupon", stockTotals{OnHand: 5, Committed: 2})
+		},
+		func(r *scenarioRun) {
+			r.expectField("/v1/skus/@coupon?consistency=strong", "paused", "true")
+			r.changeOnce("POST /v1/skus/@coupon/resume", "")
+			r.expectRejection(`{"sku":"@coupon","quantity":1,"buyer_id":"@ann"}`, "buyer-limit-exceeded")
+		},
+	}},
+	{"paused draws", format.Version12, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@later", `{"on_hand":1,"sale_starts_at":"2100-01-01T00:00:00Z","draw_seconds":60}`)
+			r.mustSucceed("POST /v1/skus/@later/pause", "", "")
+			r.createWithRunningDraw("@running")
+			r.mustSucceed("POST /v1/skus/@running/pause", "", "")
+			r.expect("@running", stockTotals{OnHand: 1})
+		},
+		func(r *scenarioRun) {
+			r.timeAfter("@running", r.Values["start"])
+			r.expectError("POST /v1/skus/@running/resume", "", "", "interrupted-draw")
+			r.changeOnce("POST /v1/skus/@later/resume", "")
+		},
+		func(r *scenarioRun) {
+			r.changeOnce("POST /v1/skus/@running/resume?allow=interrupted-draw", "")
+			r.removeDraw("@running")
+		},
+	}},
+	{bulkPauseScenario, format.Version12, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@edited", `{"on_hand":1}`)
+			r.create("@paused", `{"on_hand":1}`)
+			r.mustSucceed("POST /v1/skus/@paused/pause", "", "")
+			r.createWithRunningDraw("@running")
+			r.mustSucceed("POST /v1/bulk", "@pause", `{"prefix":"@","paused":true}`)
+			r.expect("@running", stockTotals{OnHand: 1})
+		},
+		func(r *scenarioRun) {
+			r.mustSucceed("POST /v1/bulk", "@pause", `{"prefix":"@","paused":true}`)
+			r.mustSucceed("PATCH /v1/skus/@edited", "", `{"low_at":1}`)
+			r.timeAfter("@running", r.Values["start"])
+			r.expectError("POST /v1/bulk/undo", "", `{"id":"@pause"}`, "interrupted-draw")
+		},
+		func(r *scenarioRun) {
+			r.mustSucceed("POST /v1/bulk/undo?allow=interrupted-draw", "", `{"id":"@pause"}`)
+			r.expectField("/v1/skus/@running?consistency=strong", "paused", "false")
+			r.expectField("/v1/skus/@edited?consistency=strong", "paused", "false")
+			r.expectField("/v1/skus/@paused?consistency=strong", "paused", "true") // The bulk change had not paused this SKU.
+			r.removeDraw("@running")
+		},
+	}},
+	{"rejected returns and shipments", format.Version12, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@kettle", `{"on_hand":5}`)
+			r.create("@voucher", `{"tracked":false}`)
+			r.reserve(`"lines":[{"sku":"@kettle","quantity":2},{"sku":"@voucher","quantity":1}]`)
+			r.confirm()
+			r.expectError("POST /v1/reservations/$id/return", "@early", `{"from":"shipped"}`, "lines-exceed-reservation")
+			r.post("/v1/reservations/$id/ship", `{"lines":[{"sku":"@kettle","quantity":1}]}`)
+			r.expect("@kettle", stockTotals{OnHand: 4, Committed: 1})
+		},
+		func(r *scenarioRun) {
+			r.expectError("POST /v1/reservations/$id/return", "@unclear", "{}", "from-required")
+			r.post("/v1/reservations/$id/return", `{"from":"unshipped"}`)
+			r.expectField("/v1/skus/@voucher?consistency=strong", "committed", "1") // The buyer keeps shipped goods.
+			r.expect("@kettle", stockTotals{OnHand: 4})
+		},
+		func(r *scenarioRun) {
+			r.mustSucceed("POST /v1/reservations/$id/return", "@early", `{"from":"shipped"}`)
+			r.reserve(`"sku":"@kettle","quantity":1`)
+			r.confirm()
+			r.post("/v1/reservations/$id/return", `{"from":"unshipped"}`)
+			r.expectError("POST /v1/reservations/$id/ship", "@late", "{}", "reservation-canceled")
+			r.expect("@kettle", stockTotals{OnHand: 5})
+		},
+	}},
+	{"delivery in either case, and re-entry with a first ID", format.Version12, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@vase", `{"on_hand":1}`)
+			r.importDelivery("@note")
+			r.reserve(`"sku":"@vase","quantity":1`)
+			r.mustSucceed("POST /v1/reservations/$id/cancel", "", "")
+			r.whileSalesStopped(func() { r.reenter("@order", `"lines":[{"sku":"@vase","quantity":1}],"first_id":"$id"`) })
+			r.expect("@vase", stockTotals{OnHand: 4, Committed: 1})
+		},
+		func(r *scenarioRun) {
+			r.importDelivery("@Note") // This is the same delivery.
+		},
+	}},
 }
 
 // twoCoats is the content of an order in the scenario "re-entered orders".
@@ -488,10 +615,31 @@ func (r *scenarioRun) buyWithGroupToken(fields string) {
 	r.confirm()
 }
 
+// createWithRunningDraw creates a SKU whose draw has just begun. The start then replaces "$start".
+func (r *scenarioRun) createWithRunningDraw(sku string) {
+	r.driver.t.Helper()
+	r.create(sku, `{"on_hand":1}`)
+	r.Values["start"] = r.mustSucceed("GET /v1/skus/"+sku+"?consistency=strong", "", "").field("as_of")
+	r.mustSucceed("PATCH /v1/skus/"+sku, "", `{"sale_starts_at":"$start","draw_seconds":3600}`)
+}
+
+// removeDraw opens a SKU to all buyers. Otherwise, the next stop of all sales would leave the SKU paused.
+func (r *scenarioRun) removeDraw(sku string) {
+	r.driver.t.Helper()
+	r.mustSucceed("PATCH /v1/skus/"+sku, "", `{"sale_starts_at":null,"draw_seconds":null}`)
+}
+
+// importDelivery imports a delivery of three units of "@vase".
+func (r *scenarioRun) importDelivery(reference string) {
+	r.driver.t.Helper()
+	r.mustSucceed("POST /v1/skus/import?allow=may-be-counted&delivery="+reference, "", `[{"sku":"@vase","quantity":3}]`)
+}
+
 // These scenarios undo a bulk job.
 const (
 	bulkScenario      = "bulk change and undo"
 	datedBulkScenario = "dated bulk change and undo"
+	bulkPauseScenario = "bulk pause of a draw, and undo"
 	importScenario    = "import and undo"
 )
 

@@ -68,17 +68,26 @@ func Call(method, addr, path, key string, body any) (Response, error) {
 
 // CallWith is like [Call], but uses the given client.
 func CallWith(client *http.Client, method, addr, path, key string, body any) (Response, error) {
+	req, err := NewRequest(method, addr, path, key, body)
+	if err != nil {
+		return Response{}, err
+	}
+	return Send(client, req)
+}
+
+// NewRequest returns the request that [Call] sends.
+func NewRequest(method, addr, path, key string, body any) (*http.Request, error) {
 	var payload io.Reader
 	if body != nil {
 		text, err := json.Marshal(body)
 		if err != nil {
-			return Response{}, err
+			return nil, err
 		}
 		payload = bytes.NewReader(text)
 	}
 	req, err := http.NewRequestWithContext(context.Background(), method, "http://"+addr+path, payload)
 	if err != nil {
-		return Response{}, err
+		return nil, err
 	}
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
@@ -86,7 +95,7 @@ func CallWith(client *http.Client, method, addr, path, key string, body any) (Re
 	if key != "" {
 		req.Header.Set("Idempotency-Key", key)
 	}
-	return Send(client, req)
+	return req, nil
 }
 
 // Send sends a request and reads the whole response.
