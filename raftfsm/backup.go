@@ -60,7 +60,6 @@ type BackupHeader struct {
 	WasSplit            bool              `json:"split,omitempty"`    // The cluster was split.
 	SplitTo             int               `json:"split_to,omitempty"` // The number of active shards, if the split was partial.
 	Shards              []ShardBackupInfo `json:"shards"`
-	SalesStopped        bool              `json:"sales_stopped,omitempty"` // All sales were stopped. Only release 53c7f3d8 needs this.
 	// StoppedSince is the start of the stop of all sales during which the backup was taken. It is zero if sales were not
 	// stopped, and in backups up to release ab3582da.
 	StoppedSince time.Time `json:"stopped_since,omitzero"`

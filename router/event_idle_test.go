@@ -53,24 +53,21 @@ func TestIdleStreamsRarelyRead(t *testing.T) {
 
 // TestEventWakesIdleStream also ends the stream that has started to watch the shards.
 func TestEventWakesIdleStream(t *testing.T) {
-	for _, ignoresHints := range []bool{false, true} {
-		runEventTest(t, func(x *eventTest) {
-			x.cluster.IgnoresReadHints = ignoresHints
-			_, stopFirst := x.startStream()
-			time.Sleep(idlePollInterval / 3)
-			received, stop := x.startStream()
-			defer stop()
-			for order := range int64(6) {
-				if order == 3 {
-					stopFirst()
-				}
-				time.Sleep(2*idlePollInterval + idlePollInterval/5)
-				x.reserve(1)
-				time.Sleep(2 * eventPollInterval)
-				if got := received.Load(); got != order+1 {
-					x.t.Errorf("the stream has %d events (hints ignored: %v), want %d", got, ignoresHints, order+1)
-				}
+	runEventTest(t, func(x *eventTest) {
+		_, stopFirst := x.startStream()
+		time.Sleep(idlePollInterval / 3)
+		received, stop := x.startStream()
+		defer stop()
+		for order := range int64(6) {
+			if order == 3 {
+				stopFirst()
 			}
-		})
-	}
+			time.Sleep(2*idlePollInterval + idlePollInterval/5)
+			x.reserve(1)
+			time.Sleep(2 * eventPollInterval)
+			if got := received.Load(); got != order+1 {
+				x.t.Errorf("the stream has %d events, want %d", got, order+1)
+			}
+		}
+	})
 }

@@ -14,19 +14,16 @@ func TestCountBySoldOut(t *testing.T) {
 	// Each of three anchor shards has more than one page of sold-out SKUs.
 	const inStock, soldOut, bundles = 20, 3*shardrpc.MaxSKUsPerListOrLookup + 300, 2
 	for _, test := range []struct {
-		name         string
-		shards       int
-		ignoresHints bool
-		maxRows      int
+		name    string
+		shards  int
+		maxRows int
 	}{
-		{"one shard", 1, false, bundles},
-		{"three shards", 3, false, soldOut + bundles},
-		{"previous release", 1, true, inStock + soldOut + bundles},
+		{"one shard", 1, bundles},
+		{"three shards", 3, soldOut + bundles},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				c := newFakeCluster(t, test.shards)
-				c.IgnoresReadHints = test.ignoresHints
 				r := c.router(t)
 				for i := range inStock {
 					mustCreateSKU(t, r, fmt.Sprint("full-", i), 30)

@@ -139,13 +139,12 @@ func (p *Peers) disconnectedSince() map[shardrpc.NodeID]time.Time {
 	return all
 }
 
-// pathStats returns the measurements of the network path to each peer. p may be nil. The result is never nil,
-// because the previous release takes a node without paths for one that cannot measure them.
+// pathStats returns the measurements of the network path to each peer. p may be nil.
 func (p *Peers) pathStats() map[shardrpc.NodeID]shardrpc.PathStats {
-	all := make(map[shardrpc.NodeID]shardrpc.PathStats)
 	if p == nil {
-		return all
+		return nil
 	}
+	all := make(map[shardrpc.NodeID]shardrpc.PathStats)
 	for _, peer := range p.list() {
 		all[peer.ID] = peer.client.PathStats()
 	}

@@ -177,7 +177,6 @@ type stock struct {
 	numAnchoredFlows    int
 	numBackorderTickets int
 	unsettledBuckets    bucketSet // See unsettled.go.
-	guestLimits         guestLimits
 	groupSpellings      groupSpellings
 	bundles             bundleIndex
 }
@@ -465,6 +464,5 @@ func (s *stock) setPolicy(bucketNo uint32, p allocator.Policy) *bucket {
 		s.byName.Insert(after, bucketNo)
 	}
 	s.updateWatchedList(bucketNo, p.HasOwnMetrics)
-	s.guestLimits.update(bucketNo, b)
 	return b
 }

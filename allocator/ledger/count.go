@@ -1,10 +1,6 @@
 package ledger
 
-import (
-	"math"
-
-	"stockade/allocator"
-)
+import "stockade/allocator"
 
 // An inventory count corrects the on-hand stock. The count is compared with the book inventory at the time of counting
 // (movements.go), not with the current on-hand stock. Stock can therefore move in the meantime, and a repeated count
@@ -82,15 +78,6 @@ func (s *persistentState) OnHandAfterCount(sku allocator.SKU, c allocator.Counte
 		return b.bookInventory() + b.countCorrection
 	}
 	return c.Units + b.bookInventory() - s.bookInventoryAt(bucketNo, at)
-}
-
-// MaxBookedOfCount returns the highest book inventory that an inventory count of a SKU may state.
-func (s *persistentState) MaxBookedOfCount(sku allocator.SKU) allocator.Quantity {
-	bucketNo, known := s.stock.find(sku)
-	if !known || s.format5Since == 0 {
-		return math.MaxInt64
-	}
-	return s.maxPastBookInventory(bucketNo)
 }
 
 // setStockLevelsResult adds the version and the stock levels of a SKU to the result.

@@ -135,7 +135,6 @@ func (r snapshotReader) readBuckets(s *State) {
 		bucketNo := s.stock.buckets.AppendZero(s.stock.copyOnWriteEpoch)
 		*s.stock.buckets.Edit(bucketNo, s.stock.copyOnWriteEpoch) = b
 		s.stock.updateWatchedList(bucketNo, b.policy.HasOwnMetrics)
-		s.stock.guestLimits.update(bucketNo, &b)
 		s.stock.updateLimitGroups(bucketNo, &allocator.Policy{}, &b.policy)
 		if b.isAnchor && b.policy.Deleted {
 			s.stock.deletedSKUMaxima.observe(b.policy)

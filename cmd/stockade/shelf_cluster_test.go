@@ -23,8 +23,6 @@ type shelfCluster struct {
 	*runningCommand
 	t      *testing.T
 	levels map[string]shelfLevels // The last result of readLevels for each SKU.
-
-	hasFormat11 bool
 }
 
 // twinOf returns the SKU that gets the documents of another SKU through the single routes.

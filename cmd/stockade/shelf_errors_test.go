@@ -11,13 +11,10 @@ import (
 // makeError makes one error about an unshipped order, if there is one, and one error about a SKU. The shop must report each
 // shipment. No error changes the units on a shelf.
 func (s *shelfSimulation) makeError(shop *shelfShop) {
-	aboutSKU := []func(*shelfShop, string){s.omitKeys, s.moveWithBackAt, s.shipUntilFarCutoff, s.retryMove}
-	if !s.cluster.hasFormat11 {
-		aboutSKU = append(aboutSKU, s.retryResume, s.retryPolicyChange)
-		aboutOrder := []func(*shelfShop, *shelfOrder){s.returnEarly, s.cancelShipmentEarly, s.shipCanceledOrder}
-		if len(shop.unshipped) > 0 {
-			aboutOrder[s.rnd.IntN(len(aboutOrder))](shop, shop.unshipped[s.rnd.IntN(len(shop.unshipped))])
-		}
+	aboutSKU := []func(*shelfShop, string){s.omitKeys, s.moveWithBackAt, s.shipUntilFarCutoff, s.retryMove, s.retryResume, s.retryPolicyChange}
+	aboutOrder := []func(*shelfShop, *shelfOrder){s.returnEarly, s.cancelShipmentEarly, s.shipCanceledOrder}
+	if len(shop.unshipped) > 0 {
+		aboutOrder[s.rnd.IntN(len(aboutOrder))](shop, shop.unshipped[s.rnd.IntN(len(shop.unshipped))])
 	}
 	aboutSKU[s.rnd.IntN(len(aboutSKU))](shop, shop.someProducts()[0].sku)
 	s.checkShelves(shop)

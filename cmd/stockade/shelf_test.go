@@ -9,7 +9,7 @@ package main
 //	shelf_files_test.go    writes counts as ERPs and spreadsheets do, and omits the times of deliveries
 //	shelf_checks_test.go   has the rules
 //	shelf_errors_test.go   sends requests that must fail, and retries that must change nothing
-//	shelf_upgrade_test.go  starts a cluster of format 11 with stored allocations, and finalizes its upgrade
+//	shelf_upgrade_test.go  starts a cluster of the previous format with stored allocations, and finalizes its upgrade
 //	shelf_cluster_test.go  starts the cluster, sells, and reads the stock
 //	shelf_restore_test.go  destroys the cluster, restores it, and re-enters the missing changes
 //	shelf_export_test.go   runs an exporter for that re-entry, and damages its files
@@ -61,8 +61,8 @@ type shelfSimulation struct {
 	tally map[string]int // How often each situation has occurred.
 }
 
-// TestShelf runs four shops for some weeks. SHELF_DAYS sets the number of days. The cluster has format 11 for the first
-// third of that time.
+// TestShelf runs four shops for some weeks. SHELF_DAYS sets the number of days. The cluster has the previous format for
+// the first third of that time.
 func TestShelf(t *testing.T) {
 	suite.Require(t, suite.Full) // It is too slow for the race detector.
 	days, err := strconv.Atoi(cmp.Or(os.Getenv(shelfDaysEnv), defaultShelfDays))
@@ -73,13 +73,13 @@ func TestShelf(t *testing.T) {
 		t.Run(fmt.Sprintf("active shards %d", activeShards), func(t *testing.T) {
 			t.Parallel()
 			rnd := rand.New(rand.NewPCG(testseed.Seed(t, shelfDaysEnv), uint64(activeShards)))
-			cluster, node := startShelfClusterOfFormat11(t, activeShards)
+			cluster, node := startShelfClusterOfPreviousFormat(t, activeShards)
 			s := newShelfSimulation(t, rnd, cluster, reportsEachOrder, reportsPickups, reportsNothing, countsNightly)
 			shifts := days * shiftsPerDay
-			lastShiftOfFormat11 := max(1, shifts/3)
+			lastShiftBeforeUpgrade := max(1, shifts/3)
 			allocations := []*shelfAllocation{
-				s.storeAllocation(node, lastShiftOfFormat11),
-				s.storeAllocation(node, lastShiftOfFormat11+1),
+				s.storeAllocation(node, lastShiftBeforeUpgrade),
+				s.storeAllocation(node, lastShiftBeforeUpgrade+1),
 				s.storeAllocation(node, 1+rnd.IntN(shifts)),
 			}
 			for shift := 1; shift <= shifts; shift++ {
@@ -88,7 +88,7 @@ func TestShelf(t *testing.T) {
 				for _, allocation := range allocations {
 					s.checkAllocation(allocation)
 				}
-				if shift == lastShiftOfFormat11 {
+				if shift == lastShiftBeforeUpgrade {
 					s.finalizeUpgrade()
 				}
 			}

@@ -1,7 +1,7 @@
 package main
 
-// This part of the shelf test starts with a cluster of format 11, and finalizes its upgrade. Its rules are:
-//   - Until the finalization, the ledger accepts what it accepted before. Afterward, those requests can still be retried.
+// This part of the shelf test starts with a cluster of the previous format, and finalizes its upgrade. Its rules are:
+//   - The retry of a request from before the finalization changes nothing.
 //   - A stored allocation is shown until its time, and then returns its unsold units, in either format.
 
 import (
@@ -26,19 +26,20 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/memnet"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/tests/harness/apitest"
 )
 
-// startShelfClusterOfFormat11 starts a node in its rollback window, with the clock of "stockade dev". That command itself has
-// the clock only for a new cluster, which gets the newest format.
-func startShelfClusterOfFormat11(t *testing.T, activeShards int) (*shelfCluster, *shard.Node) {
+// startShelfClusterOfPreviousFormat starts a node in its rollback window, with the clock of "stockade dev". That command
+// itself has the clock only for a new cluster, which gets the newest format.
+func startShelfClusterOfPreviousFormat(t *testing.T, activeShards int) (*shelfCluster, *shard.Node) {
 	started := make(chan *shard.Node, 1)
 	program := func(ctx context.Context, args []string, _, stderr io.Writer) int {
 		cmd := cli.WithSettings(&cobra.Command{}, settings.ForNode, func(_ *cobra.Command, s settings.Values) error {
-			return runNodeOfFormat11(ctx, s, stderr, started)
+			return runNodeOfPreviousFormat(ctx, s, stderr, started)
 		})
 		cmd.SetArgs(args)
 		cmd.SetErr(stderr)
@@ -50,10 +51,10 @@ func startShelfClusterOfFormat11(t *testing.T, activeShards int) (*shelfCluster,
 	args := clitest.WithFreePortFlags("--id", "a", "--data-dir", filepath.Join(t.TempDir(), "data"),
 		"--shards", "2", "--in-use", strconv.Itoa(activeShards))
 	running := startProgram(t, program, args...)
-	return &shelfCluster{runningCommand: running, t: t, levels: map[string]shelfLevels{}, hasFormat11: true}, <-started
+	return &shelfCluster{runningCommand: running, t: t, levels: map[string]shelfLevels{}}, <-started
 }
 
-func runNodeOfFormat11(ctx context.Context, s settings.Values, log io.Writer, started chan<- *shard.Node) error {
+func runNodeOfPreviousFormat(ctx context.Context, s settings.Values, log io.Writer, started chan<- *shard.Node) error {
 	process := server.NewProcess(s, "test", log)
 	start := func(ctx context.Context) error {
 		service, err := process.OpenNode(ctx, s)
@@ -61,7 +62,7 @@ func runNodeOfFormat11(ctx context.Context, s settings.Values, log io.Writer, st
 			return err
 		}
 		self := clusterconfig.Peer{ID: "a", Addr: service.Addresses.Peer}
-		if err := formClusterOfFormat11(ctx, s, self); err != nil {
+		if err := formClusterOfPreviousFormat(ctx, s, self); err != nil {
 			return err
 		}
 		clock := dev.NewClock()
@@ -76,10 +77,10 @@ func runNodeOfFormat11(ctx context.Context, s settings.Values, log io.Writer, st
 	return process.Run(ctx, start, func(context.Context) error { return nil })
 }
 
-// formClusterOfFormat11 stores the configuration of a cluster with one node.
-func formClusterOfFormat11(ctx context.Context, s settings.Values, self clusterconfig.Peer) error {
+// formClusterOfPreviousFormat stores the configuration of a cluster with one node.
+func formClusterOfPreviousFormat(ctx context.Context, s settings.Values, self clusterconfig.Peer) error {
 	cfg := shard.DefaultConfig().Config
-	cfg.NewestFormat = 11
+	cfg.NewestFormat = format.OldestServed
 	cfg.NodeID = self.ID
 	cfg.InitialPeers = []clusterconfig.Peer{self}
 	cfg.DataDir = s.Text("data-dir")
@@ -93,40 +94,21 @@ func formClusterOfFormat11(ctx context.Context, s settings.Values, self clusterc
 	return err
 }
 
-// finalizeUpgrade finalizes the upgrade between a guest's requests for a SKU with a per-buyer limit.
+// finalizeUpgrade finalizes the upgrade between a resume and its retry, which must not end a later pause.
 func (s *shelfSimulation) finalizeUpgrade() {
-	const sku = "limited"
-	c := s.cluster
-	c.create(&shelfProduct{sku: sku, units: 10})
-	setLimit := toolRequest{method: http.MethodPatch, path: "/v1/skus/" + sku, key: "limit", body: map[string]any{"max_per_buyer": 1}}
+	const sku = "paused"
+	s.cluster.create(&shelfProduct{sku: sku, units: 10})
 	resume := newSKURequest("resume", sku)
 	resume.key = "resume"
-	s.expectCode(sku, setLimit, "")
 	s.expectCode(sku, resume, "")
-
-	guestCart := map[string]any{"sku": sku, "quantity": 2}
-	var paid, open api.Reservation
-	apitest.MustCall(s.t, http.StatusCreated, http.MethodPost, c.addrs.HTTP, "/v1/reservations", "paid", guestCart).Decode(s.t, &paid)
-	apitest.MustCall(s.t, http.StatusCreated, http.MethodPost, c.addrs.HTTP, "/v1/reservations", "open", guestCart).Decode(s.t, &open)
-	apitest.MustCall(s.t, http.StatusOK, http.MethodPost, c.addrs.HTTP, "/v1/reservations/"+paid.ID+"/confirm", "", nil)
-	s.expectCode(sku, newWholeOrderRequest("ship", paid.ID, "shipment"), "")
-	returnWithoutFrom := newOrderRequest("return", paid.ID, sku, 1)
-	returnWithoutFrom.key = "first-return"
-	s.expectCode(sku, returnWithoutFrom, "")
+	s.expectCode(sku, newSKURequest("pause", sku), "")
 
 	s.mustRun("cluster", "upgrade", "--yes")
-	c.hasFormat11 = false
 
-	s.expectNoChange(sku, returnWithoutFrom, "")
-	returnWithoutFrom.key = "second-return"
-	s.expectNoChange(sku, returnWithoutFrom, "from-required")
-	rejection := apitest.MustCall(s.t, http.StatusBadRequest, http.MethodPost, c.addrs.HTTP, "/v1/reservations", "late", guestCart)
-	if code := s.rejectionCode("a guest's reservation", rejection.Body); code != "buyer-required" {
-		s.failf(sku, "a guest's reservation was rejected with %s, want buyer-required", code)
+	s.expectNoChange(sku, resume, "")
+	if !s.cluster.readSKU(sku).Paused {
+		s.failf(sku, "the retry of a resume has ended a later pause, want a replay")
 	}
-	apitest.MustCall(s.t, http.StatusOK, http.MethodPost, c.addrs.HTTP, "/v1/reservations/"+open.ID+"/confirm", "", nil)
-	c.readLevels(sku)
-	s.checkLevels(sku, "the shelf", shelfLevels{"on_hand": 9, "committed": 2, "available": 7})
 }
 
 // These are the units of each shelfAllocation.

@@ -37,13 +37,10 @@ type Cluster struct {
 
 	// WayBackUntil is the time when the cluster will automatically switch to a newer format version. Until then,
 	// you can roll nodes back to the previous release. It is zero unless all nodes support a newer format
-	// version, and while UpgradeWait is set.
+	// version.
 	WayBackUntil Time `json:"way_back_until,omitzero"`
 	// UpgradePostponed reports whether an operator has moved WayBackUntil beyond its default.
 	UpgradePostponed bool `json:"upgrade_postponed,omitzero"`
-	// UpgradeWait says why the cluster does not switch to a newer format version automatically. It is nil if no SKU
-	// prevents the switch.
-	UpgradeWait *UpgradeWait `json:"upgrade_wait,omitzero"`
 
 	// RestoredBackupAt is the time from which changes may be missing, because the cluster was restored from a backup.
 	// It is zero if the cluster was not restored.
@@ -232,18 +229,6 @@ type TimeAdvance struct {
 	// ShortenedDraws is the number of SKUs whose draw is skipped in whole or in part. The buyers whose turns are skipped
 	// can all reserve at once.
 	ShortenedDraws int `json:"shortened_draws"`
-}
-
-// UpgradeWait describes the SKUs that have MaxPerBuyer without BuyerRequired. They reject requests without a buyer once the
-// upgrade is finalized, so the cluster does not finalize it automatically while they exist.
-type UpgradeWait struct {
-	// SKUCount is the number of those SKUs.
-	SKUCount int `json:"sku_count"`
-	// SKU is one of those SKUs.
-	SKU string `json:"sku"`
-	// NotBefore is the value that [Cluster.WayBackUntil] will have once no such SKU is left. It is zero if that time has
-	// passed, or is not known yet.
-	NotBefore Time `json:"not_before,omitzero"`
 }
 
 // UpgradeDeadline is the time at which the cluster finalizes an upgrade automatically.

@@ -509,7 +509,7 @@ func TestRedirectedWrite(t *testing.T) {
 }
 
 // TestRejectedPatchKeepsUnknownOutcome checks that a policy change stays unknown if its retry is rejected. A
-// cluster may ignore its key, so the rejection says nothing about an earlier attempt whose response was lost.
+// router can reject the retry without storing a result, which says nothing about an earlier attempt whose response was lost.
 func TestRejectedPatchKeepsUnknownOutcome(t *testing.T) {
 	f := &fakeNodes{reply: failFirst(fakeReply{err: errBrokenConnection}, problemReply(404, "sku-not-found"))}
 	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {

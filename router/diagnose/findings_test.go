@@ -75,14 +75,6 @@ func TestFindings(t *testing.T) {
 			[]string{"warning versions Sales continue, and an upgrade is in progress: 1.0 runs on a, b; 1.1 runs on c; the cluster stays on format 4 until all nodes support format 5 (waiting for a; b)."}},
 		"an upgrade that can be finished": {func(cluster *api.Cluster) { cluster.Format, cluster.Nodes[0].MemoryUsed = 3, 0.8 },
 			[]string{"warning memory", "note versions Sales continue, and the upgrade is ready to finalize"}},
-		"an upgrade that waits for a SKU": {func(cluster *api.Cluster) {
-			cluster.Format = 3
-			cluster.UpgradeWait = &api.UpgradeWait{SKUCount: 1, SKU: "hat"}
-		}, []string{"note versions Sales continue, but the upgrade is not finalized automatically, because SKU hat has max_per_buyer without buyer_required."}},
-		"an upgrade that waits for several SKUs": {func(cluster *api.Cluster) {
-			cluster.Format = 3
-			cluster.UpgradeWait = &api.UpgradeWait{SKUCount: 2, SKU: "hat", NotBefore: 1}
-		}, []string{"note versions Sales continue, but the upgrade is not finalized automatically, because 2 SKUs, such as hat, have max_per_buyer"}},
 		"a node is down meanwhile": {func(cluster *api.Cluster) { cluster.Format = 3; down(cluster, "b") },
 			[]string{"warning nodes", "warning versions Sales continue, and an upgrade is in progress: the cluster stays on format 3 until all nodes support format 4 (waiting for b, which is unreachable)."}},
 		"two replicas in a zone": {func(cluster *api.Cluster) {

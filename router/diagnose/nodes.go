@@ -125,9 +125,6 @@ func rollbackWindowFindings(cluster *api.Cluster) []finding {
 	if NewestFormat(cluster) == cluster.Format {
 		return nil
 	}
-	if cluster.UpgradeWait != nil {
-		return []finding{upgradeWaitFinding(cluster.UpgradeWait)}
-	}
 	deadline := cluster.WayBackUntil.Time().Format(deadlineLayout)
 	if cluster.UpgradePostponed {
 		return []finding{{
@@ -146,26 +143,6 @@ func rollbackWindowFindings(cluster *api.Cluster) []finding {
 		Do: "Finalize the upgrade when you are satisfied with the new version. You cannot roll back afterward. The upgrade is finalized automatically " + when + ". " +
 			`To keep the rollback possible for longer, run "stockade cluster postpone-upgrade".`,
 	}}
-}
-
-// upgradeWaitFinding returns the note about the SKUs that prevent the automatic finalization of an upgrade.
-func upgradeWaitFinding(wait *api.UpgradeWait) finding {
-	subject := "SKU " + wait.SKU + " has"
-	if wait.SKUCount > 1 {
-		subject = fmt.Sprintf("%s, such as %s, have", wording.Count(int64(wait.SKUCount), "SKU"), wait.SKU)
-	}
-	when := "as soon as no such SKU is left"
-	if wait.NotBefore != 0 {
-		when = "once no such SKU is left, but not before " + wait.NotBefore.Time().Format(deadlineLayout)
-	}
-	return finding{
-		Check: checkNameVersions, Note: true, Link: linkBut, Command: "stockade sku set " + wait.SKU + " --buyer-required",
-		Condition: "the upgrade is not finalized automatically, because " + subject + " max_per_buyer without buyer_required",
-		Do: "After the upgrade is finalized, every SKU with max_per_buyer rejects reservations without a buyer_id. " +
-			"Make your checkout send a buyer_id, such as a guest's session ID. Then set buyer_required on each such SKU, or remove its limit. " +
-			"The upgrade is finalized automatically " + when + ", and you cannot roll back afterward. " +
-			`If your checkout already sends a buyer_id, you can run "stockade cluster upgrade" instead.`,
-	}
 }
 
 // NewestFormat returns the newest format that any node supports or that the cluster uses.

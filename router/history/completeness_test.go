@@ -105,6 +105,10 @@ func TestGaps(t *testing.T) {
 			noError(n.t, n.store.Close())
 			noError(n.t, n.store.replaceCorruptFile(errors.New("test")))
 		}, []Period{{-60, 61}}},
+		"a file without the bare index": {func(n *steppedNode) {
+			noError(n.t, n.store.update(func(tx *bbolt.Tx) error { return tx.Bucket(stateBucket).Delete([]byte("0")) }))
+			n.restart()
+		}, nil},
 		"a file from before format 8": {func(n *steppedNode) {
 			noError(n.t, n.store.update(func(tx *bbolt.Tx) error { return tx.Bucket(stateBucket).Delete(progressKey("0")) }))
 			n.restart()

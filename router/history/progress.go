@@ -97,7 +97,8 @@ func (p *shardProgress) skipTo(next events.Position) {
 func (p *shardProgress) isCurrent(now time.Time) bool { return now.Sub(p.caughtUpAt) < currentFor }
 
 // progressKey returns the key of a shard's progress in stateBucket. The log index is also stored alone, under
-// the shard's number. A file from before format 8 has only that index.
+// the shard's number. A file from before format 8 has only that index, and release ab3582da takes a file without it for an
+// empty one.
 func progressKey(shard string) []byte { return []byte("progress " + shard) }
 
 func putProgress(tx *bbolt.Tx, byShard map[string]*shardProgress) (err error) {
@@ -125,17 +126,15 @@ func initialProgress() *shardProgress {
 // readProgress implements Store.readProgress in a transaction.
 func readProgress(tx *bbolt.Tx, shard string) *shardProgress {
 	p := initialProgress()
-	index := getStateNumber(tx, []byte(shard))
-	if index == 0 {
-		p.createdAt = time.Now().Unix()
-		return p
-	}
 	var saved shardProgress
 	isValid := json.Unmarshal(getState(tx, progressKey(shard)), &saved) == nil && len(saved.Covered) > 0
 	if isValid {
 		p = &saved
 	}
-	if !isValid || saved.Next.Index != index {
+	switch index := getStateNumber(tx, []byte(shard)); {
+	case index == 0 && !isValid:
+		p.createdAt = time.Now().Unix()
+	case index != 0 && (!isValid || saved.Next.Index != index):
 		p.adoptLegacyRows(tx, index)
 	}
 	return p

@@ -43,25 +43,20 @@ func (h *harness) countListedSKUs(work func()) int {
 }
 
 func TestShortCountDoesNotListTheCatalog(t *testing.T) {
-	for _, isPreviousRelease := range []bool{false, true} {
-		h := newCatalogHarness(t)
-		h.shards.Mu.Lock()
-		h.shards.IgnoresReadHints = isPreviousRelease
-		h.shards.Mu.Unlock()
-		h.do("PUT", "/v1/skus/cap-postage", `{"tracked":false}`).wantStatus(http.StatusCreated)
-		h.do("PUT", "/v1/skus/cap-pair", `{"components":[{"sku":"cap-1","quantity":2}]}`).wantStatus(http.StatusCreated)
-		countedAt := h.moment()
-		h.createSKU("cap-newer", 5)
-		for when, want := range map[string]int{"counted_at=" + countedAt: costCatalogSize - 1, "booked=now": costCatalogSize} {
-			listed := h.countListedSKUs(func() {
-				s := h.importFile("dry_run=1&existing=count&prefix=cap-&"+when, "sku,on_hand\ncap-1,4\ncap-postage,1\n")
-				if s.Omitted == nil || *s.Omitted != want {
-					t.Errorf("the count with %s returned %+v, want %d omitted SKUs", when, s, want)
-				}
-			})
-			if listed > 0 && !isPreviousRelease {
-				t.Errorf("the count with %s listed %d SKUs, want none", when, listed)
+	h := newCatalogHarness(t)
+	h.do("PUT", "/v1/skus/cap-postage", `{"tracked":false}`).wantStatus(http.StatusCreated)
+	h.do("PUT", "/v1/skus/cap-pair", `{"components":[{"sku":"cap-1","quantity":2}]}`).wantStatus(http.StatusCreated)
+	countedAt := h.moment()
+	h.createSKU("cap-newer", 5)
+	for when, want := range map[string]int{"counted_at=" + countedAt: costCatalogSize - 1, "booked=now": costCatalogSize} {
+		listed := h.countListedSKUs(func() {
+			s := h.importFile("dry_run=1&existing=count&prefix=cap-&"+when, "sku,on_hand\ncap-1,4\ncap-postage,1\n")
+			if s.Omitted == nil || *s.Omitted != want {
+				t.Errorf("the count with %s returned %+v, want %d omitted SKUs", when, s, want)
 			}
+		})
+		if listed > 0 {
+			t.Errorf("the count with %s listed %d SKUs, want none", when, listed)
 		}
 	}
 }

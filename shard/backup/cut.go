@@ -73,7 +73,6 @@ func (s *Service) BackupWithOptions(ctx context.Context, w io.Writer, options Op
 		WasSplit:            cut.anySawSplit(),
 		SplitTo:             cut.splitTo(),
 		Shards:              cut.states(),
-		SalesStopped:        cluster.Sales.Generation.Stopped(),
 		StoppedSince:        cluster.Sales.StoppedSince(),
 		ReturnWindowMS:      cluster.ReturnWindowMS,
 		MayBeIncomplete:     mayBeIncomplete,

@@ -204,7 +204,6 @@ func (r *Recovery) describeCut() *raftfsm.BackupHeader {
 		InitialActiveShards: r.Cluster.ConfiguredAnchorShards,
 		WasSplit:            r.Cluster.WasSplit,
 		SplitTo:             r.Cluster.SplitTo,
-		SalesStopped:        r.Cluster.Sales.Generation.Stopped(),
 		StoppedSince:        r.Cluster.Sales.StoppedSince(),
 		ReturnWindowMS:      r.Cluster.ReturnWindowMS,
 		Tokens:              r.Cluster.EncodeTokensForBackup(),

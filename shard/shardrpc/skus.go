@@ -60,10 +60,6 @@ type ListSKUsResponse struct {
 
 	// GroupSizes has the number of SKUs that the shard anchors, for each spelling of the requested limit groups.
 	GroupSizes map[string]int `json:"GroupSizes,omitempty"`
-
-	// KnowsShortfallFlag is true if the filter has FlagShortfall. Only the previous release reads it, and fails the
-	// list without it.
-	KnowsShortfallFlag bool `json:"Shortfalls,omitzero"`
 }
 
 // SKUFlag is a property by which SKUs can be filtered. Flags can be combined into a bit set.
@@ -94,8 +90,7 @@ type SKUFilter struct {
 
 	// Spellings omits most SKUs that resemble none of some names. The caller must compare the names of the rows.
 	Spellings SpellingSet `json:"Resembles,omitempty"`
-	// StockedAt selects the SKUs that had been created at this time, and are neither bundles nor untracked. The previous
-	// release ignores the field, so use it only with CountsDecided, and check the rows with MatchesStockedAt.
+	// StockedAt selects the SKUs that had been created at this time, and are neither bundles nor untracked.
 	StockedAt allocator.Millis `json:"StockedAt,omitzero"`
 }
 
@@ -152,7 +147,7 @@ func containsFold(text, word string) bool {
 
 // Evaluate computes the response to the request from a view of the ledger.
 func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a ListSKUsResponse) {
-	a.KnowsShortfallFlag = (r.Filter.RequiredFlags|r.Filter.ExcludedFlags)&FlagShortfall != 0
+	usesShortfall := (r.Filter.RequiredFlags|r.Filter.ExcludedFlags)&FlagShortfall != 0
 	usesSoldOut := (r.Filter.RequiredFlags|r.Filter.ExcludedFlags)&FlagSoldOut != 0
 	for s := range view.AnchoredSKURows(names, r.Prefix, r.After) {
 		if len(a.SKUs) >= r.Limit && !r.CountOnly {
@@ -166,7 +161,7 @@ func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a L
 		if isDecided && !r.Filter.MatchesSoldOut(isSoldOut) {
 			continue
 		}
-		if !r.Filter.Matches(s.SKU(), s.Policy(), s.IsLowInStock(), a.KnowsShortfallFlag && s.HasShortfall(), name) {
+		if !r.Filter.Matches(s.SKU(), s.Policy(), s.IsLowInStock(), usesShortfall && s.HasShortfall(), name) {
 			continue
 		}
 		if !r.Filter.MatchesStockedAt(s.Created(), s.Policy()) {

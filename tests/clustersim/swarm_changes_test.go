@@ -149,7 +149,7 @@ func (s *swarm) upgradeProcedure() []clusterChange {
 
 // finalizeUpgrade uses the API, because only the router checks that all members run the new version.
 func (s *swarm) finalizeUpgrade() {
-	s.stage.Store(beingUpgraded)
+	s.isFinalizingUpgrade.Store(true)
 	s.eventually("the upgrade is finalized", placementTimeout, func() error {
 		resp := s.send(httpRequest{admin: true, method: http.MethodPost, path: "/v1/cluster/upgrade", key: "upgrade"})
 		if resp.succeeded() || s.t.Failed() {
@@ -161,20 +161,9 @@ func (s *swarm) finalizeUpgrade() {
 	s.occurred.add("upgrade")
 }
 
-// An upgradeStage says which format's rules a request can meet.
-type upgradeStage string
-
-const (
-	notUpgraded   upgradeStage = "not upgraded"
-	beingUpgraded upgradeStage = "being upgraded" // Some processes may not know of the upgrade yet.
-	upgraded      upgradeStage = "upgraded"
-)
-
-func (s *swarm) upgradeStage() upgradeStage { return s.stage.Load().(upgradeStage) }
-
 // awaitUpgradeEverywhere waits until all processes know of a finalized upgrade. The faults must have ended.
 func (s *swarm) awaitUpgradeEverywhere() {
-	if s.upgradeStage() != beingUpgraded {
+	if !s.isFinalizingUpgrade.Load() {
 		return
 	}
 	s.eventually("all processes use the new format", recoveryTimeout, func() error {
@@ -190,5 +179,4 @@ func (s *swarm) awaitUpgradeEverywhere() {
 		}
 		return nil
 	})
-	s.stage.Store(upgraded)
 }

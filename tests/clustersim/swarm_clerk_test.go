@@ -18,8 +18,7 @@ const (
 	unitsPerOrder = 2
 )
 
-// A clerk sends the requests that format 12 rejects or replays, one at a time. While an upgrade is being finalized, a request
-// can have either result.
+// A clerk sends requests that the cluster must reject or replay, one at a time.
 type clerk struct {
 	*swarm
 	requests int
@@ -42,7 +41,7 @@ func (c *clerk) start() {
 	c.repeatUntilStopped(2*time.Second, func(int) { pick(c.rand, c.tasks()...)() })
 }
 
-// check repeats all tasks in the settled cluster, whose rules are certain.
+// check repeats all tasks in the settled cluster.
 func (c *clerk) check() {
 	for _, task := range c.tasks() {
 		task()
@@ -86,10 +85,8 @@ func (c *clerk) sell() (path string, ok bool) {
 	return path, c.send(c.post(path+"/confirm", nil)).succeeded()
 }
 
-// expectRejection sends a request that format 12 rejects with the given code, and that format 11 accepts. It reports whether
-// the request was rejected.
+// expectRejection sends a request that must be rejected with the given code, and reports whether it was.
 func (c *clerk) expectRejection(req httpRequest, code string) (isRejected bool) {
-	before := c.upgradeStage()
 	resp := c.send(req)
 	var problem api.Problem
 	if !resp.succeeded() {
@@ -98,14 +95,11 @@ func (c *clerk) expectRejection(req httpRequest, code string) (isRejected bool) 
 	switch {
 	case c.t.Failed():
 		return false
-	case resp.succeeded() && before != upgraded:
-		c.occurred.add("request accepted before the upgrade")
-		return false
-	case problem.Code == code && c.upgradeStage() != notUpgraded:
+	case problem.Code == code:
 		c.occurred.add(code)
 		return true
 	}
-	c.t.Errorf("%s %s returned %d in a cluster that is %s, want %s only in format 12: %s", req.method, req.path, resp.status, before, code, resp.body)
+	c.t.Errorf("%s %s returned %d, want %s: %s", req.method, req.path, resp.status, code, resp.body)
 	return false
 }
 
@@ -155,10 +149,9 @@ func (c *clerk) retryPatch() {
 	c.expectRetryKeeps(first, later, func(sku api.SKU) bool { return sku.LowAt == 2 })
 }
 
-// expectRetryKeeps sends two opposite changes, and then the first one again. In format 12, the later change must remain.
+// expectRetryKeeps sends two opposite changes, and then the first one again. The later change must remain.
 func (c *clerk) expectRetryKeeps(first, later httpRequest, hasLaterChange func(api.SKU) bool) {
-	before := c.upgradeStage()
-	if !c.sendAll(first, later, first) || before != upgraded {
+	if !c.sendAll(first, later, first) {
 		return
 	}
 	var sku api.SKU

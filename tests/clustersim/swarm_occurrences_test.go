@@ -55,7 +55,7 @@ func (o *occurrences) check(t *testing.T, runs uint64) {
 	var want []string
 	if runs >= ciRuns {
 		want = append(want, "accepted cart", "reservations", "confirm", "cancel", "restock", "confirmed item", "rejected item")
-		want = append(want, "request accepted before the upgrade", "retry after an opposite change",
+		want = append(want, "retry after an opposite change",
 			"buyer-required", "lines-exceed-reservation", "reservation-canceled", "from-required")
 		// A run that sells out early tests little.
 		want = append(want, lateOutcome(checker.Reserved), lateOutcome(checker.InsufficientStock), lateOutcome(checker.Canceled))

@@ -64,10 +64,8 @@ func (u *upgradeRun) upgradeTwice(groups ...[]*proctest.Process) {
 	u.restart(slices.Concat(groups...), "")
 	waitForFormat(t, u.nodes[0], u.from.format)
 
-	guestID := u.shop.reserveAsGuest(u.routers[0])
 	u.whileSalesStopped(func() { finishUpgrade(t, u.shop.processes...) })
 	u.format = format.Newest
-	u.shop.expectRulesOfFormat12(guestID)
 	u.waitForInactiveShards()
 	u.restart(u.replicaHosts(2), "") // Each node replays a log that has entries of both versions.
 	u.scenarios.finish()
@@ -319,7 +317,6 @@ type keyedRequest struct {
 
 const (
 	limitedSKU   = "upgrade-tee" // has a per-buyer limit of one
-	guestSKU     = "upgrade-cap" // has the same limit, and is ordered by guests
 	unlimitedSKU = "upgrade-mug"
 	scarceSKU    = "upgrade-pin" // has one unit
 
@@ -329,7 +326,6 @@ const (
 func (s *replayShop) createSKUs() {
 	s.t.Helper()
 	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+limitedSKU, "", map[string]any{"on_hand": 1000, "max_per_buyer": 1})
-	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+guestSKU, "", map[string]any{"on_hand": 1000, "max_per_buyer": 1})
 	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+unlimitedSKU, "", map[string]any{"on_hand": 1000})
 	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+probeSKU, "", map[string]any{"on_hand": 1_000_000})
 	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+scarceSKU, "", map[string]any{"on_hand": 1})
@@ -346,8 +342,8 @@ func (s *replayShop) expectOutOfStock() {
 	}
 }
 
-// expectOutOfStockInBatches asks for too many units in one batch for each process. A leader of the previous release would
-// close the connection if it got the items as a group.
+// expectOutOfStockInBatches asks for too many units in one batch for each process. The leaders of both versions get the items
+// as a group.
 func (s *replayShop) expectOutOfStockInBatches() {
 	s.t.Helper()
 	var items []api.ReserveBatchItem

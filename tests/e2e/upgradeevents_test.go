@@ -76,7 +76,6 @@ func readEvents(p *proctest.Process, cursor string, readTime time.Duration) (eve
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set("Accept", "application/x-ndjson") // Without it, the previous release omits some types of events.
 	request.Header.Set("X-Timeout-Ms", strconv.FormatInt(readTime.Milliseconds(), 10))
 	got, err := apitest.Send(apitest.Client, request)
 	if err != nil || got.Status != http.StatusOK || len(got.Body) == 0 {

@@ -11,7 +11,6 @@ import {PAUSE_DURING_DRAW, drawChange, drawField, isDrawing} from './draw.js';
 import {askForNextDrop, confirmSideEffects, describePaused} from './drop-dialog.js';
 import {MAX_COMPARED_SKUS, findLastPause} from './last-pause.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
-import {buyerRuleOfLimit} from './live.js';
 import {menu} from './menu.js';
 import {describeCountsSince, describeUntimedCounts, movementTimeQuestion} from './movement-time.js';
 import {canOfferNewDraw, offerNewDraw} from './new-draw.js';
@@ -271,7 +270,7 @@ function limit(whole) {
       if (!most && !none) throw new Error('Enter a limit, or select “No limit”.');
       const scope = limitScopeChange(answer);
       // A SKU without a limit cannot be in a limit group.
-      const rules = none ? {max_per_buyer: null, limit_group: null} : {max_per_buyer: Number(most), ...buyerRuleOfLimit(), ...scope.rules};
+      const rules = none ? {max_per_buyer: null, limit_group: null} : {max_per_buyer: Number(most), ...scope.rules};
       return change(target, {rules}, none ? 'updated: per-buyer limit removed' : `limited to ${count(Number(most))} per buyer${scope.suffix}`);
     },
   });

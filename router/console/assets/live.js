@@ -33,9 +33,6 @@ export function onNews(f) { changed = f; }
 
 export const stale = () => live.heard > 0 && performance.now() - live.heard > STALE;
 
-// buyerRuleOfLimit returns the policy fields with which a new per-buyer limit requires a buyer. From format 12 on, every limit does.
-export const buyerRuleOfLimit = () => (live.moment?.cluster.format < 12 ? {buyer_required: true} : {});
-
 // isMonitor reports whether the viewer's role permits only wallboards.
 export const isMonitor = () => live.moment?.viewer?.role === 'monitor';
 

@@ -117,8 +117,6 @@ function rules(name, sku) {
         mayBeSaved ||= error.isOutcomeUnknown;
         if (error.code !== 'precondition-failed') throw error;
         if (mayBeSaved) throw new Error('An earlier attempt may have saved the policy, and the SKU has changed since. Click “Cancel”, and check the policy.');
-        // Before format 12, a retry also conflicts with its own first attempt.
-        if (error.followsTimeout) throw new Error('The request timed out, and the SKU has changed since. Click “Cancel”, and check whether the policy was saved.');
         throw new Error('Nothing was saved, because the SKU has changed since you opened this dialog. Click “Cancel”, and edit the policy again.');
       });
       if (warning && check.emergency) say(`Policy saved. ${warning}`, true);

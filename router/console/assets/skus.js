@@ -7,7 +7,7 @@ import {exportButton} from './export.js';
 import {importer} from './import.js';
 import {findGroup, groupNotice, matchesSearch} from './limit-group.js';
 import {inSizeOrder} from './size-order.js';
-import {buyerRuleOfLimit, live} from './live.js';
+import {live} from './live.js';
 import {menu} from './menu.js';
 import {withAllow} from './objections.js';
 import {askOnObjection, checkChange, confirmCheck} from './opening.js';
@@ -150,7 +150,7 @@ function create() {
     async done({sku, name, untracked, on_hand, most, opens, draw_seconds}) {
       const body = untracked ? {tracked: false} : {on_hand: Number(on_hand)};
       if (name) body.metadata = {name};
-      if (most) Object.assign(body, {max_per_buyer: Number(most)}, buyerRuleOfLimit());
+      if (most) body.max_per_buyer = Number(most);
       if (opens) {
         body.sale_starts_at = new Date(opens).toISOString();
         await confirmCheck(await checkChange({skus: [sku], rules: {sale_starts_at: body.sale_starts_at}}));

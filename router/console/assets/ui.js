@@ -171,7 +171,6 @@ export async function request(method, path, {body, headers = {}, signal} = {}) {
     }
     const no = await refusal(answer).catch(throwLost);
     if (isWrite && !no.code && mayBeTemporary(answer.status)) throwLost(); // A proxy may have forwarded the request.
-    no.followsTimeout = hasTimedOut;
     if (hasTimedOut && mayBeTemporary(answer.status)) no.code = 'outcome-unknown'; // The rejection covers only the retry.
     no.isOutcomeUnknown = isWrite && (no.code === 'outcome-unknown' || no.problem.kind === 'unknown');
     if (no.code === 'outcome-unknown') {

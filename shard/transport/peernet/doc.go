@@ -19,8 +19,6 @@
 //	shard   2 bytes
 //	call    8 bytes  ID chosen by the caller and repeated in the response
 //
-// The first frame can be an announcement for the previous release (see announcement.go).
-//
 // The response to a request with several items can come in parts, whose shard field has their number of items (see parts.go).
 //
 // A message longer than maxFrameBodyLen is sent in fragments, one such message at a time. Short messages are sent

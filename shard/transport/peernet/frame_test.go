@@ -10,6 +10,13 @@ import (
 	"stockade/internal/testutil/fuzzing"
 )
 
+// TestKindsKeepTheirNumbers pins the last kinds, whose numbers depend on all earlier ones, including a reserved one.
+func TestKindsKeepTheirNumbers(t *testing.T) {
+	if KindShortRead != 15 || kindPart != 16 {
+		t.Errorf("KindShortRead is %d and kindPart is %d, want 15 and 16 as in the previous release", KindShortRead, kindPart)
+	}
+}
+
 // readAll returns the bodies of all messages in stream, and the error that ended the reading.
 func readAll(stream []byte) (bodies []string, err error) {
 	frames := NewReader(bytes.NewReader(stream))

@@ -25,7 +25,9 @@ func TestHandshakeValidation(t *testing.T) {
 			want string
 		}{
 			{handshake{cluster: testCluster, target: "b"}, ""},
-			{handshake{format: format.OldestReleased, cluster: testCluster, target: "b"}, ""}, // a router of the previous release
+			{handshake{format: format.OldestServed - 1, cluster: testCluster, target: "b"}, ""}, // a router of the previous release
+			{handshake{format: format.OldestServed - 2, cluster: testCluster, target: "b"}, "does not support the format"},
+			{handshake{format: format.OldestReleased, cluster: testCluster, target: "b"}, "does not support the format"},
 			{handshake{format: format.OldestServed, cluster: testCluster, target: "b", sender: "a.1"}, ""},
 			{handshake{format: format.OldestServed - 1, cluster: testCluster, target: "b", sender: "a.1"}, "does not support the format"},
 			{handshake{format: format.OldestServed - 1, purpose: PurposeSnapshot, cluster: testCluster, target: "b", sender: "a.1"}, "does not support the format"},

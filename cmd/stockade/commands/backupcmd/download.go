@@ -89,9 +89,6 @@ func (d *backupDownload) acknowledge(ctx context.Context) error {
 	defer cancel()
 	stored := api.StoredBackup{ClusterID: d.backup.ClusterID, TakenAt: api.TimeOf(d.backup.TakenAt)}
 	_, err := d.nodeClient.Do(ctx, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/backup/stored", Body: stored})
-	if admin.IsPathNotFound(err) { // Release 53c7f3d8 has counted the backup when it sent it.
-		return nil
-	}
 	return err
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
-	"stockade/internal/wording"
 	"stockade/router/api"
 	"stockade/router/diagnose"
 )
@@ -29,9 +28,7 @@ to restore an earlier backup into a new cluster.
 
 If you do not run this command, the cluster finalizes the upgrade automatically 24
 hours after the last node started with the new release. To choose a later time, run
-"stockade cluster postpone-upgrade". The automatic finalization also waits while a
-SKU has max_per_buyer without buyer_required. This command does not wait, and such
-SKUs then reject reservations without a buyer ID.
+"stockade cluster postpone-upgrade".
 
 On a terminal, the command shows what will change and asks for confirmation.`,
 		Args: cobra.NoArgs,
@@ -55,7 +52,6 @@ On a terminal, the command shows what will change and asks for confirmation.`,
 			prompt := cmd.ErrOrStderr()
 			fmt.Fprintf(prompt, "The cluster will switch permanently from format version %[2]d to %[1]d. Releases whose newest format version is %[2]d will no longer start.\n"+
 				"\"stockade version\" shows the format versions that a release serves. To roll back, you would have to restore an earlier backup into a new cluster.\n", newest, c.Format)
-			showGuestRejection(prompt, c.UpgradeWait)
 			if !cli.PromptForPhrase(cmd, prompt, "upgrade") {
 				return fmt.Errorf("canceled: the cluster still uses format version %d", c.Format)
 			}
@@ -63,25 +59,9 @@ On a terminal, the command shows what will change and asks for confirmation.`,
 		if _, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/upgrade"}); err != nil {
 			return err
 		}
-		return cli.FetchAndPrint(cmd, statusRequest, func(w io.Writer, upgraded *api.Cluster) {
-			showFormatVersion(w, upgraded)
-			showGuestRejection(w, c.UpgradeWait)
-		})
+		return cli.FetchAndPrint(cmd, statusRequest, showFormatVersion)
 	}
 	return cmd
-}
-
-// showGuestRejection prints what the finalization changes for the SKUs that have delayed it. It prints nothing for a nil wait.
-func showGuestRejection(w io.Writer, wait *api.UpgradeWait) {
-	if wait == nil {
-		return
-	}
-	subject := "SKU " + wait.SKU + " has"
-	if wait.SKUCount > 1 {
-		subject = fmt.Sprintf("%s, such as %s, have", wording.Count(wait.SKUCount, "SKU"), wait.SKU)
-	}
-	fmt.Fprintf(w, "%s max_per_buyer without buyer_required. In the new format version, such a SKU rejects reservations "+
-		"without a buyer_id. Your checkout must send one, such as a guest's session ID.\n", subject)
 }
 
 // showFormatVersion prints the format version that the cluster uses.
