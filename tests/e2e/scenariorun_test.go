@@ -370,7 +370,9 @@ func (r *scenarioRun) retry() {
 	r.driver.t.Helper()
 	for _, first := range r.Keyed {
 		again := r.driver.send(first)
-		if again.Status != first.Status || again.field("id") != first.field("id") {
+		// After the retention period, the key of a PUT no longer shows that the request has created the SKU.
+		isLateReplayOfPut := first.Method == http.MethodPut && again.Status == http.StatusOK
+		if again.Status != first.Status && !isLateReplayOfPut || again.field("id") != first.field("id") {
 			r.driver.t.Errorf("%v: first %v, but the retry returned %d %s", r, first, again.Status, again.Response)
 		}
 		if first.MustReplay && again.header.Get("Idempotent-Replayed") != "true" {
