@@ -51,7 +51,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 func (u *upgradeRun) upgradeTwice(groups ...[]*proctest.Process) {
 	t := u.t
 	old := u.from.binaryPath(t)
-	events := u.shop.startEventExport(old)
+	events := u.shop.startEventExport(old, "--after", "oldest")
 	for range longestScenario() - 1 {
 		u.scenarios.advance(u.format)
 	}
@@ -425,10 +425,11 @@ func (s *replayShop) expectSameResponse(q keyedRequest, resp apitest.Response) {
 	}
 }
 
-// startEventExport runs "stockade events" with the given binary, and waits until it has written to eventsFile.
-func (s *replayShop) startEventExport(program string) *exec.Cmd {
+// startEventExport runs "stockade events" with the given binary and flags, and waits until it has written to eventsFile.
+func (s *replayShop) startEventExport(program string, flags ...string) *exec.Cmd {
 	s.t.Helper()
-	cmd := exec.Command(program, "events", "--after", "0", "--to", s.eventsFile(), "--target", s.processes[0].HTTP, "--target", s.processes[1].HTTP)
+	args := []string{"events", "--to", s.eventsFile(), "--target", s.processes[0].HTTP, "--target", s.processes[1].HTTP}
+	cmd := exec.Command(program, append(args, flags...)...)
 	cmd.Stderr = s.t.Output()
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
