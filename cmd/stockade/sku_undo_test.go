@@ -50,6 +50,7 @@ func TestUndoCommands(t *testing.T) {
 	imported := expect(exitOK, "sku import "+file, "To undo this import")
 	paused := expect(exitOK, "sku bulk hat-1 hat-2 --pause", "To undo this change")
 	expect(exitOK, "sku undo --dry-run "+paused, "11 units of 2 SKUs would go on sale immediately: hat-2 (8), hat-1 (3)")
+	expect(exitOK, "sku bulk hat-2 hat-3 --delete --list-rejected --dry-run", "1 SKU would be rejected.\nhat-3: SKU hat-3 is not paused")
 	expect(exitError, "sku bulk hat-2 hat-3 --delete --list-rejected", "1 of 2 SKUs deleted, 1 rejected\nhat-3: SKU hat-3 is not paused")
 	expect(exitOK, "sku undo --dry-run "+imported, "It would delete 2 SKUs that the import created.\nNothing would go on sale.")
 	expect(exitOK, "sku undo "+imported, "Deleted 2 SKUs")

@@ -118,8 +118,8 @@ func (c *call) notePolicy(result *router.SKUChangeResult, err error) {
 		c.noteValues(nil, skuState{OnHand: int64(max(0, result.Put.OnHand)), skuSettings: settingsSetBy(result.Put, result.Version)})
 	case result.Previous == nil: // Before format 13, a creation can replace a SKU that another request has just created.
 		c.noteValues(map[string]uint64{"version": result.Version - 1}, settingsSetBy(result.Put, result.Version))
-	case result.KeptVersion():
-		c.noteNoEffect()
+	case result.KeptVersion(): // The key is stored, so a retry would have been a replay.
+		c.record.hadNoEffect = true
 	default:
 		c.noteValues(settingsOf(result.Previous), settingsSetBy(result.Put, result.Version))
 	}
@@ -134,8 +134,10 @@ func (c *call) notePause(result *router.SKUChangeResult, hasChanged, paused bool
 	switch {
 	case hasChanged:
 		c.noteValues(pauseState{!paused, result.Version - 1}, pauseState{paused, result.Version})
-	case result.KeptVersion():
+	case result.KeptVersion() && paused:
 		c.noteNoEffect()
+	case result.KeptVersion(): // Unlike a pause, a resume stores its key.
+		c.record.hadNoEffect = true
 	}
 }
 

@@ -330,7 +330,7 @@ func TestUnchangedPolicyDisturbsNobody(t *testing.T) {
 		{"PATCH", "/v1/skus/mug", `{}`},
 	} {
 		var got api.SKU
-		h.do(r.method, r.path, r.body, "Request-Id: same").wantStatus(http.StatusOK).decode(&got)
+		h.do(r.method, r.path, r.body, "Request-Id: same", newKey()).wantStatus(http.StatusOK).decode(&got)
 		if got.Version != before.Version || got.UpdatedAt != before.UpdatedAt || got.EffectiveAt == 0 {
 			t.Errorf("%v returned %+v, want the version and the update time of %+v, and a time of effect", r, got, before)
 		}

@@ -100,7 +100,7 @@ func newSKUBulkCommand() *cobra.Command {
 	policy := newPolicyFlags(cmd)
 	cli.MarkEmptyAsReset(policy.FlagSet)
 	for _, perSKUFlag := range []string{"components", "metadata", "if-match"} {
-		_ = f.MarkHidden(perSKUFlag) // The flag exists.
+		_ = f.MarkHidden(perSKUFlag) // A command without the flag lists nothing.
 	}
 	cmd.MarkFlagsMutuallyExclusive("pause", "resume")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -197,6 +197,9 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 		cli.ShowWaitlistEntries(w, r)
 		cli.ShowShortfall(w, r, "This change would leave")
 		showShipments(w, r.Shipments)
+		if r.Refused > 0 {
+			fmt.Fprintf(w, "%s would be rejected.\n", wording.Count(r.Refused, "SKU"))
+		}
 		cli.ShowBulkProblems(w, r)
 		cli.WarningOfBulkResult(r).Show(w)
 	}
@@ -226,7 +229,7 @@ func fetchBulkDryRun(cmd *cobra.Command, body *api.BulkRequest, key string) (*ap
 	return cli.FetchJSON[api.BulkResult](cmd, admin.Request{
 		Method: http.MethodPost,
 		Path:   "/v1/bulk",
-		Query:  map[string]string{"dry_run": "1", "allow": cli.Allowed(cmd)},
+		Query:  map[string]string{"dry_run": "1", "list_rejected": listRejectedParameter(cmd), "allow": cli.Allowed(cmd)},
 		Header: map[string]string{"Idempotency-Key": key},
 		Body:   body,
 	})
