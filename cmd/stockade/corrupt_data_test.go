@@ -233,7 +233,7 @@ func TestOtherFilesAreNotCalledCorruptBackups(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	var packed bytes.Buffer
 	packer := gzip.NewWriter(&packed)
-	fmt.Fprint(packer, emptyBackup(t, thisCluster))
+	packer.Write(emptyBackup(t, thisCluster))
 	packer.Close()
 	stopped := t.TempDir()
 	startCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", stopped, "--nodes", "1", "--shards", "1")...).stop(t, exitOK)
