@@ -40,7 +40,7 @@ func (c *Change) Need(now api.Time) Need {
 	return StateOptional
 }
 
-// IsEmergency reports whether the change is a pause, a loss or a shipment, or only ends or postpones a sale. It judges without
+// IsEmergency reports whether the change is a pause, a loss or a shipment, or only ends or postpones a sale. It decides without
 // the SKU, so a start in the future counts as a postponement, and a whole policy does not. Plan.IsEmergency is exact.
 func (c *Change) IsEmergency(now api.Time) bool {
 	switch {
