@@ -203,6 +203,8 @@ func TestEntryFixtures(t *testing.T) {
 		}).AppendTo(nil),
 		(&allocator.ReenterOrder{Key: testKey(19), Lines: cartLines(1), FirstID: allocator.ReservationID{Shard: 1, Seq: 7}}).AppendTo(nil),
 		(&allocator.SetPaused{SKU: "tee-red-m", Paused: true, Job: 7, StoppedSince: stamp}).AppendTo(nil),
+		(&allocator.PutSKU{Key: testKey(20), Fingerprint: 1, SKU: "tee-red-m", PlannedAbsent: true}).AppendTo(nil),
+		(&allocator.PutSKU{Key: testKey(21), Fingerprint: 1, SKU: "tee-red-m", PlannedVersion: 4, OnlyIfChanged: true}).AppendTo(nil),
 	}
 	formattest.ForEachVersionFixture(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all

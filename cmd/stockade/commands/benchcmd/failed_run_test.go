@@ -26,10 +26,10 @@ func TestBothCommandsFailTheSameRuns(t *testing.T) {
 		"interrupted":     {bench.Result{Interrupted: true}, "interrupted"},
 		"lost units":      {bench.Result{Proof: bench.Proof{Lost: 1}}, "1 lost"},
 		"ready":           {rehearsal(bench.Poisson, bench.Ready), ""},
-		"not ready":       {rehearsal(bench.Poisson, bench.NotReady), "not_ready"},
+		"not ready":       {rehearsal(bench.Poisson, bench.NotReady), `"not ready"`},
 		"inconclusive":    {rehearsal(bench.Poisson, bench.Inconclusive), "inconclusive"},
 		"capacity":        {rehearsal(bench.ClosedLoop, bench.Inconclusive), ""},
-		"failed capacity": {rehearsal(bench.ClosedLoop, bench.NotReady), "not_ready"},
+		"failed capacity": {rehearsal(bench.ClosedLoop, bench.NotReady), `"not ready"`},
 	} {
 		c.result.Format = bench.ResultFormatVersion
 		var pipe bytes.Buffer
