@@ -142,9 +142,17 @@ func TestHTTP2ClaimsEveryResponseThatCanBlock(t *testing.T) {
 
 func TestEventStreamEndsInsteadOfAbortingWrite(t *testing.T) {
 	h, b, id := newHarnessWithLargeCart(t)
+	shardOf := func(id string) allocator.ShardID {
+		parsed, _ := testIDCodec.Parse(id)
+		return parsed.Shard
+	}
+	var small string // Only the events of one shard have an order.
+	for small == "" || shardOf(small) != shardOf(id) {
+		small = h.do("POST", "/v1/reservations", reserveOneDemo).wantReservation(http.StatusCreated).ID
+	}
 	cursor := h.currentEventCursor()
 	h.do("POST", "/v1/reservations/"+id+"/confirm", "").wantStatus(http.StatusOK)
-	h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
+	h.do("POST", "/v1/reservations/"+small+"/cancel", "").wantStatus(http.StatusOK)
 	readStream := func() string {
 		ctx, disconnect := context.WithCancel(t.Context())
 		defer disconnect()
