@@ -144,9 +144,10 @@ func (c *clerk) retryResume() {
 
 func (c *clerk) retryPatch() {
 	const path = "/v1/skus/" + editedSKU
-	first := c.newRequest(http.MethodPatch, path, jsonObject{"low_at": 1})
-	later := c.newRequest(http.MethodPatch, path, jsonObject{"low_at": 2})
-	c.expectRetryKeeps(first, later, func(sku api.SKU) bool { return sku.LowAt == 2 })
+	lowAt := int64(c.requests) + 1 // Each patch has a new value, so that it changes the SKU.
+	first := c.newRequest(http.MethodPatch, path, jsonObject{"low_at": lowAt})
+	later := c.newRequest(http.MethodPatch, path, jsonObject{"low_at": lowAt + 1})
+	c.expectRetryKeeps(first, later, func(sku api.SKU) bool { return sku.LowAt == lowAt+1 })
 }
 
 // expectRetryKeeps sends two opposite changes, and then the first one again. The later change must remain.

@@ -160,7 +160,7 @@ func (d *drop) restock(round int) {
 // counts only if the SKU still has the same version at its end.
 func (d *drop) pauseAndResume(round int) {
 	const path = "/v1/skus/" + limitedSKU
-	// With a key, even a pause or a resume without any effect has an audit record.
+	// With a key, even a pause without any effect has an audit record.
 	post := func(operation string) httpResponse {
 		return d.send(httpRequest{admin: true, method: http.MethodPost, path: path + "/" + operation, key: fmt.Sprint(operation, round)})
 	}

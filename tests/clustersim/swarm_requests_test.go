@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,7 +40,7 @@ func (s *swarm) sendOnce(h *host, req httpRequest) (httpResponse, error) {
 	req.requestID = s.audit.nextRequestID()
 	change := acknowledgedChange{request: req, host: h.name}
 	resp, err := h.send(req)
-	if resp.succeeded() && !changedNoSKUs(resp) {
+	if resp.succeeded() && !changedNoSKUs(resp) && !mayHaveKeptSKU(req, resp) {
 		change.at = time.Since(s.startedAt)
 		s.audit.expect(change)
 	}
@@ -96,6 +97,14 @@ func adminGet(path string) httpRequest {
 func changedNoSKUs(resp httpResponse) bool {
 	var result struct{ Changed *int }
 	return json.Unmarshal(resp.body, &result) == nil && result.Changed != nil && *result.Changed == 0
+}
+
+// mayHaveKeptSKU reports whether a response may belong to a patch or a resume that has changed nothing, which has no audit record.
+// Only the clerk knows the state of its SKU, and each of its patches and resumes changes that state.
+func mayHaveKeptSKU(req httpRequest, resp httpResponse) bool {
+	sku, isForSKU := strings.CutPrefix(req.path, "/v1/skus/")
+	sku, isResume := strings.CutSuffix(sku, "/resume")
+	return isForSKU && (isResume || req.method == http.MethodPatch) && !resp.replayed && sku != editedSKU
 }
 
 // auditExpectations collects the changes that must be in the audit log. It is safe for concurrent use.
