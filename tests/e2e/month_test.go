@@ -164,10 +164,14 @@ func (s *monthShop) leader() string {
 	return ""
 }
 
+// handOffLeadership names the successor, because a leader on a busy machine hands over only to a pinned node.
 func (s *monthShop) handOffLeadership() {
-	before := s.leader()
-	apitest.MustCall(s.t, http.StatusAccepted, http.MethodPost, s.node.Ops, "/v1/cluster/shards/0/handoff", "", nil)
-	await.Until(s.t, "another node leads", func() bool { return !slices.Contains([]string{"", before}, s.leader()) })
+	successor := "n1"
+	if s.leader() == successor {
+		successor = "n2"
+	}
+	apitest.MustCall(s.t, http.StatusAccepted, http.MethodPost, s.node.Ops, "/v1/cluster/shards/0/handoff?to="+successor, "", nil)
+	await.Until(s.t, successor+" leads", func() bool { return s.leader() == successor })
 }
 
 // mustSell reserves and confirms units.
