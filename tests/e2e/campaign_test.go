@@ -6,12 +6,13 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httptrace"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
@@ -274,15 +275,42 @@ func (c *campaign) sendWithRetries(first int, call checker.Call, path string, bo
 // send sends one request. Without a response, the status is 0. If the connection failed, so that nothing was sent,
 // the status is 503.
 func (c *campaign) send(addr, path, key string, body any) (apitest.Response, error) {
-	resp, err := apitest.CallWith(apitest.ImpatientClient, http.MethodPost, addr, path, key, body)
+	req, err := apitest.NewRequest(http.MethodPost, addr, path, key, body)
+	if err != nil {
+		return apitest.Response{}, err
+	}
+	// The transport resends a request with a key if its connection breaks, so a refusal can follow an attempt that was applied.
+	var wasConnected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { wasConnected.Store(true) }}
+	resp, err := apitest.Send(apitest.ImpatientClient, req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
 	if err == nil {
 		return resp, nil
 	}
 	time.Sleep(maxOrderPause / 4)
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	if !wasConnected.Load() {
 		return apitest.Response{Status: http.StatusServiceUnavailable}, err
 	}
 	return apitest.Response{}, err
+}
+
+// TestCampaignDoubtsARequestToAKilledNode checks the outcome of a request whose node dies before it responds.
+func TestCampaignDoubtsARequestToAKilledNode(t *testing.T) {
+	var node *httptest.Server
+	node = httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/last" {
+			_ = node.Listener.Close()
+			panic(http.ErrAbortHandler)
+		}
+	}))
+	defer node.Close()
+	for _, want := range []struct {
+		path   string
+		status int
+	}{{"/first", http.StatusOK}, {"/last", 0}, {"/later", http.StatusServiceUnavailable}} {
+		if resp, err := new(campaign).send(node.Listener.Addr().String(), want.path, "key", "body"); resp.Status != want.status {
+			t.Errorf("%s got the status %d and %v, want %d", want.path, resp.Status, err, want.status)
+		}
+	}
 }
 
 // campaignRules returns the initial stock and the tolerances for checking an operation history.
