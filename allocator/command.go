@@ -259,6 +259,8 @@ type PutSKU struct {
 	// OnlyIfChanged leaves the SKU as it is if it already has the policy and the metadata. The command then succeeds without a
 	// new version or an event. A bulk change omits the flag, because it raises the version to invalidate its delayed commands.
 	OnlyIfChanged bool
+	// CountedAt makes OnHand an inventory count of that time, which may have any age. It requires HasOnHand.
+	CountedAt Millis
 }
 
 // SetPaused pauses or resumes the sale of a SKU. It is applied at the SKU's anchor.
@@ -287,6 +289,9 @@ type Restock struct {
 	Reference   string
 	At          Millis // The time at which the units arrived, or zero for now.
 	KeyTime     Millis // See Reserve.KeyTime.
+	// FormerKey is the key under which an earlier format may have stored the same request, or zero. If the shard knows
+	// it, it takes the place of Key.
+	FormerKey Key
 
 	// FollowsReturn marks the restock of units that a Return has written off. The key of that return survives the
 	// deletion of the SKU, so Key does too.
@@ -314,6 +319,10 @@ type Adjust struct {
 	// FirstUndoAttemptAt marks an adjustment that reverts the movement at At, and is the time of the first attempt to
 	// do so. The adjustment is rejected if the SKU was counted or created after that movement.
 	FirstUndoAttemptAt Millis
+	// OriginalSentAt marks the undo of a movement that stated its own time, and is a time at which that movement was about
+	// to be sent. A count or the initial stock includes such an undo exactly if it includes the original. The undo is
+	// rejected only if the SKU was created since, or counted without a time. It requires FirstUndoAttemptAt.
+	OriginalSentAt Millis
 	// AllowNegative records a loss beyond the available units as a shortfall. Unlike an InventoryCount, the adjustment
 	// also changes the book inventory.
 	AllowNegative bool
@@ -379,6 +388,9 @@ type MoveStock struct {
 	KeyTime    Millis // See Reserve.KeyTime.
 	// OnlyAllocated limits Quantity to the units that SKU still has from the allocations of To.
 	OnlyAllocated bool
+	// At is the time at which the units have moved. Unless it is zero, the command is a report, which can cause a shortfall.
+	// It excludes BackAt, OnlyAllocated and EndsAllocation.
+	At Millis
 
 	// EndsAllocation ends the allocation that SKU received from To and that is due at BackAt, regardless of
 	// Quantity. ClusterAvailable then contains the unsold units of SKU in all shards. Policy.Deleted is set if To

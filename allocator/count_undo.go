@@ -46,6 +46,15 @@ func (u *CountUndo) codeFields(x *coder) {
 	codeNumber(x, &u.Restore.PreviousTimedAt, 0, MaxLogTime)
 }
 
+// IsStaleUndo reports whether a count, or a new SKU of the same name, has replaced the stock that an undo would change.
+// created and counts describe the SKU.
+func (c *Adjust) IsStaleUndo(created Millis, counts CountState) bool {
+	if c.OriginalSentAt == 0 { // Within a millisecond, the order of the original and a count is unknown.
+		return created > c.At || max(counts.TimedAt, counts.UntimedAt) >= c.At
+	}
+	return created > c.OriginalSentAt || counts.UntimedAt >= c.OriginalSentAt && counts.TimedAt < c.At
+}
+
 // IsUndo reports whether the command reverts an earlier count.
 func (c *InventoryCount) IsUndo() bool { return c.Undo.IfChain != 0 }
 

@@ -266,7 +266,12 @@ func (c *PutSKU) codeFields(x *coder) {
 	x.policy(&c.Policy)
 	isNegative := c.OnHand < 0
 	isPlanned := c.PlannedVersion != 0
-	x.boolFlags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused, &isNegative, &isPlanned, &c.PlannedAbsent, &c.OnlyIfChanged)
+	isCount := c.CountedAt != 0
+	x.boolFlags(&c.HasOnHand, &c.IfNoneMatch, &c.Paused, &isNegative, &isPlanned, &c.PlannedAbsent, &c.OnlyIfChanged, &isCount)
+	if isCount {
+		codeNumber(x, &c.CountedAt, 1, MaxLogTime)
+		x.check(c.HasOnHand && !c.Policy.IsBundle && !c.Policy.Untracked, "count without stock")
+	}
 	if isPlanned {
 		codeNumber(x, &c.PlannedVersion, 1, 1<<64-1)
 	}
@@ -321,16 +326,27 @@ func (c *Restock) codeFields(x *coder) {
 	x.sku(&c.SKU)
 	codeNumber(x, &c.Quantity, 1, MaxQuantity)
 	x.text(&c.Reference, 0, MaxReferenceLen)
-	if x.hasTrailingPart(c.At|c.KeyTime != 0 || c.FollowsReturn) {
+	if x.hasTrailingPart(c.hasOptionalFields()) {
 		codeNumber(x, &c.At, 0, MaxLogTime)
-		c.FollowsReturn = x.hasZeroPrefixedPart(c.FollowsReturn)
-		if c.FollowsReturn {
-			x.boolFlags(&c.MayDiscard)
-			codeNumber(x, &c.ReturnedAfter, 0, MaxLogTime)
+		hasFormerKey := c.FormerKey != Key{}
+		if x.hasZeroPrefixedPart(c.FollowsReturn || hasFormerKey) {
+			x.boolFlags(&c.MayDiscard, &hasFormerKey)
+			c.FollowsReturn = !hasFormerKey // The restock of a return has always had the same key.
+			x.check(c.FollowsReturn || !c.MayDiscard, "former key on the restock of a return")
+			if hasFormerKey {
+				x.bytes(c.FormerKey[:])
+				x.check(c.FormerKey != Key{}, "empty part")
+			} else {
+				codeNumber(x, &c.ReturnedAfter, 0, MaxLogTime)
+			}
 		}
 		x.trailingTime(&c.KeyTime)
-		x.check(c.At|c.KeyTime != 0 || c.FollowsReturn, "empty part")
+		x.check(c.hasOptionalFields(), "empty part")
 	}
+}
+
+func (c *Restock) hasOptionalFields() bool {
+	return c.At|c.KeyTime != 0 || c.FollowsReturn || c.FormerKey != Key{}
 }
 
 func (c *Adjust) codeFields(x *coder) {
@@ -344,12 +360,26 @@ func (c *Adjust) codeFields(x *coder) {
 		if x.hasZeroPrefixedPart(c.hasFormat6Fields()) {
 			codeNumber(x, &c.KeyTime, 0, MaxLogTime)
 			codeNumber(x, &c.FirstUndoAttemptAt, 0, MaxLogTime)
-			c.AllowNegative = x.hasZeroPrefixedPart(c.AllowNegative) // The marker is the whole part.
+			c.codeShortfallAndOriginal(x)
 			x.check(c.hasFormat6Fields(), "empty part")
 		}
 		x.check(c.At != 0 || c.hasFormat6Fields(), "empty part")
 	}
 	x.clusterAvailable(&c.ClusterAvailable)
+}
+
+// codeShortfallAndOriginal encodes or decodes AllowNegative and OriginalSentAt. Before format 13, a marker without a payload
+// stood for AllowNegative. A second marker says that both fields follow.
+func (c *Adjust) codeShortfallAndOriginal(x *coder) {
+	switch {
+	case !x.hasZeroPrefixedPart(c.AllowNegative || c.OriginalSentAt != 0):
+	case !x.hasZeroPrefixedPart(c.OriginalSentAt != 0):
+		c.AllowNegative = true
+	default:
+		x.boolFlags(&c.AllowNegative)
+		codeNumber(x, &c.OriginalSentAt, 1, MaxLogTime)
+		x.check(c.At != 0 && c.FirstUndoAttemptAt != 0, "time of an original without an undo")
+	}
 }
 
 func (c *Adjust) hasFormat6Fields() bool {
@@ -398,9 +428,14 @@ func (c *MoveStock) codeFields(x *coder) {
 	codeNumber(x, &c.Quantity, 1, MaxQuantity)
 	x.moveBackTime(&c.BackAt)
 	hasKeyTime := c.KeyTime != 0
-	x.boolFlags(&c.EndsAllocation, &c.ReplayOnly, &hasKeyTime, &c.OnlyAllocated)
+	isDated := c.At != 0
+	x.boolFlags(&c.EndsAllocation, &c.ReplayOnly, &hasKeyTime, &c.OnlyAllocated, &isDated)
 	if hasKeyTime {
 		codeNumber(x, &c.KeyTime, 1, MaxLogTime)
+	}
+	if isDated {
+		codeNumber(x, &c.At, 1, MaxLogTime)
+		x.check(c.BackAt == 0 && !c.OnlyAllocated && !c.EndsAllocation, "time set on an allocation")
 	}
 	x.clusterAvailable(&c.ClusterAvailable)
 }
@@ -465,6 +500,10 @@ func (m *Message) codeFields(x *coder) {
 		x.sku(&m.SourceSKU)
 		codeNumber(x, &m.ReservationSeqOrTime, 0, uint64(MaxLogTime))
 		x.moveBackTime(&m.BackAt)
+	case MessageStockMovedAt:
+		codeNumber(x, &m.Quantity, 1, MaxQuantity)
+		x.sku(&m.SourceSKU)
+		codeNumber(x, &m.ReservationSeqOrTime, 1, uint64(MaxLogTime))
 	case MessageReturnedUnits:
 		codeNumber(x, &m.Quantity, 1, MaxQuantity)
 		codeNumber(x, &m.ReservationSeqOrTime, 1, uint64(MaxLogTime))

@@ -50,6 +50,9 @@ const (
 	// MessageReturnedUnits is MessageUnits for shipped units that were returned. Its ReservationSeqOrTime is the time
 	// of the return.
 	MessageReturnedUnits
+	// MessageStockMovedAt transfers units that have moved from SourceSKU at the time in ReservationSeqOrTime. They never
+	// move back. This kind exists since format 13.
+	MessageStockMovedAt
 
 	messageKindCount
 )
@@ -73,7 +76,7 @@ func (k MessageKind) ReportsShipment() bool { return k == MessageShipped || k ==
 // CarriesUnassignedUnits reports whether messages of this kind transfer units that are not meant for a particular
 // waitlist entry.
 func (k MessageKind) CarriesUnassignedUnits() bool {
-	return k.CarriesAvailableUnits() || k == MessageStockMoved || k == MessageReleasedUnits || k == MessageReleasedBackorderUnits || k == MessageReturnedUnits
+	return k.CarriesAvailableUnits() || k == MessageStockMoved || k >= MessageReleasedUnits && k <= MessageStockMovedAt
 }
 
 // CarriesAvailableUnits reports whether messages of this kind transfer units that were available at the sending
@@ -86,7 +89,7 @@ func (k MessageKind) CarriesAvailableUnits() bool {
 func (c *TransferIn) RequiredRules() (rules RulesVersion) {
 	for i := range c.Messages {
 		m := &c.Messages[i]
-		rules = max(rules, rules6If(m.Kind >= MessageReleasedUnits), m.Policy.requiredRules())
+		rules = max(rules, rules6If(m.Kind >= MessageReleasedUnits), rules13If(m.Kind == MessageStockMovedAt), m.Policy.requiredRules())
 	}
 	return rules
 }
@@ -101,7 +104,7 @@ type Message struct {
 	// Policy is the sender's policy at the time of sending. A notification carries only its Incarnation.
 	Policy Policy
 	// ReservationSeqOrTime is normally the sequence number of a reservation. For MessageStockMoved it is the
-	// Policy.Incarnation of SourceSKU. For MessageShippedAt and MessageReturnedUnits it is a time.
+	// Policy.Incarnation of SourceSKU. For MessageShippedAt, MessageReturnedUnits and MessageStockMovedAt it is a time.
 	ReservationSeqOrTime uint64
 	SourceSKU            SKU
 	BackAt               Millis

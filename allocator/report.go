@@ -37,6 +37,11 @@ type BucketReport struct {
 
 	LastPauseOrResume PauseChange `json:"LastPause,omitzero"` // Only the anchor knows it.
 	Counts            CountState  `json:"Counts,omitzero"`    // Only the anchor knows it.
+	// InitialStockAt is the time of the creation, while the initial stock includes all units that arrived before it. It is zero
+	// after a count, for a SKU that was created empty, and before format 13. Only the anchor sets it.
+	InitialStockAt Millis `json:"InitialStockAt,omitzero"`
+	// ShipsOrders means that the shard has recorded the shipment of a single order, of any SKU. It describes the shard.
+	ShipsOrders bool `json:"ShipsOrders,omitzero"`
 
 	// EmptiedByRemovalAt is the log time at which the bucket's last available units were taken off sale, for example by an
 	// adjustment or as safety stock. It is zero if a reservation has emptied the bucket since then. Only the anchor sets it.
@@ -173,7 +178,7 @@ type TemporaryAllocation struct {
 // ShipmentState describes whether one shard's sales of a SKU have been shipped.
 type ShipmentState struct {
 	HasUnshipped      bool `json:"Unshipped"` // Some sold units have not been reported as shipped.
-	ShipmentsReported bool `json:"Shipping"`  // A client has reported a shipment of the SKU.
+	ShipmentsReported bool `json:"Shipping"`  // A client has reported a shipment of the SKU, or of any single order.
 }
 
 // CountedStock is the quantity and the time of an inventory count.

@@ -36,6 +36,8 @@ const (
 	// CodeReturnSourceRequired means that a return could take shipped units, but does not say whether it concerns
 	// shipped or unshipped units.
 	CodeReturnSourceRequired
+	// CodeKeyRequired means that a shipment or a return without an idempotency key could be the retry of an earlier one.
+	CodeKeyRequired
 	// CodeReservationBackordered means that the whole reservation cannot ship, because some units have not arrived.
 	CodeReservationBackordered
 	// CodeReservationShipped means that the reservation cannot be exchanged, because it has no unshipped units.
@@ -131,6 +133,7 @@ var codeNames = [codeCount]string{
 	CodeReturnPeriodOver:          "return-period-over",
 	CodeLinesExceedReservation:    "lines-exceed-reservation",
 	CodeReturnSourceRequired:      "from-required",
+	CodeKeyRequired:               "idempotency-key-required",
 	CodeReservationBackordered:    "reservation-backordered",
 	CodeReservationShipped:        "reservation-shipped",
 	CodeExchangeExceedsCartLimits: "reservation-full",
@@ -175,7 +178,7 @@ var codeByByte = [codeCount]Code{
 	CodeHomeShardChanged, CodeReservationWaiting, CodeWaitlistFull, CodeBuyerHasOpenReservations, CodeSKUHasComponents,
 	CodeBookedTooHigh, CodeCountTooOld, CodeBuyerCountedElsewhere,
 	CodeReservationBackordered, CodeWouldBackorder, CodeReservationShipped, CodeExchangeExceedsCartLimits,
-	CodeSKUUntracked, CodeTrackingFixed, CodeWouldSucceed, CodeNotWithinLimitGroup, CodeSalesNotStopped,
+	CodeSKUUntracked, CodeTrackingFixed, CodeWouldSucceed, CodeNotWithinLimitGroup, CodeSalesNotStopped, CodeKeyRequired,
 }
 
 // byteByCode is the inverse of codeByByte.

@@ -65,20 +65,22 @@ type VersionedCommand interface {
 
 // RequiredRules implements VersionedCommand.
 func (c *Restock) RequiredRules() RulesVersion {
-	return max(rules6If(c.KeyTime != 0), rules7If(c.FollowsReturn))
+	return max(rules6If(c.KeyTime != 0), rules7If(c.FollowsReturn), rules13If(c.FormerKey != Key{}))
 }
 
 // RequiredRules implements VersionedCommand.
-func (c *Adjust) RequiredRules() RulesVersion { return rules6If(c.hasFormat6Fields()) }
+func (c *Adjust) RequiredRules() RulesVersion {
+	return max(rules6If(c.hasFormat6Fields()), rules13If(c.OriginalSentAt != 0))
+}
 
 // RequiredRules implements VersionedCommand.
 func (c *MoveStock) RequiredRules() RulesVersion {
-	return max(rules6If(c.KeyTime != 0), rules7If(c.OnlyAllocated), c.Policy.requiredRules())
+	return max(rules6If(c.KeyTime != 0), rules7If(c.OnlyAllocated), rules13If(c.At != 0), c.Policy.requiredRules())
 }
 
 // RequiredRules implements VersionedCommand.
 func (c *PutSKU) RequiredRules() RulesVersion {
-	if c.PlannedAbsent || c.OnlyIfChanged {
+	if c.PlannedAbsent || c.OnlyIfChanged || c.CountedAt != 0 {
 		return Rules13
 	}
 	return max(rules6If(c.OnHand < 0), c.Policy.requiredRules(), rules12If(c.PlannedVersion != 0))
@@ -151,6 +153,13 @@ func (p *Policy) requiredRules() RulesVersion {
 // isFormat6Cart reports whether format 5 cannot express a cart.
 func isFormat6Cart(lines, bundles []Line, noBackorder LineSet) bool {
 	return len(lines) > MaxLinesFormat5 || len(bundles) > 0 || len(noBackorder.rest) > 0
+}
+
+func rules13If(required bool) RulesVersion {
+	if required {
+		return Rules13
+	}
+	return 0
 }
 
 func rules12If(required bool) RulesVersion {

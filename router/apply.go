@@ -24,6 +24,7 @@ import (
 //	Deletion                       the version of a pause that all shards have applied
 //	Pause                          nothing, because it is an emergency action
 //	Reset of buyers or a waitlist  nothing, because its result is right after any edit
+//	Movement, count, shipment      nothing, because the ledger itself compares its time with the last count
 
 // Write describes one request's change of one SKU for Apply.
 type Write struct {
@@ -61,6 +62,8 @@ type Attempt struct {
 	Version uint64
 	// CannotSucceed means that the ledger is going to replay or reject the command, so there is nothing to plan.
 	CannotSucceed bool
+
+	plan *plan.Plan // It is nil if the attempt was not planned.
 }
 
 // replayOnlyVersion is a version that no SKU reaches. A command that requires it can only be replayed.
@@ -139,6 +142,7 @@ func (r *Router) planAttempt(ctx context.Context, w *Write, a *Attempt) error {
 	if err != nil {
 		return err
 	}
+	a.plan = p
 	isLeftToLedger := w.LedgerRejects && p.Rejection != nil && p.Rejection.Code != allocator.CodeOK
 	if isLeftToLedger && len(p.Objections) == 0 {
 		return nil
@@ -228,6 +232,9 @@ func (r *Router) completeResult(ctx context.Context, w *Write, a *Attempt, res *
 	res.Replayed = res.Replayed && w.Key != StoredKey{}
 	if !res.Replayed {
 		res.Previous = a.Anchor
+	}
+	if !res.Replayed && a.plan != nil {
+		res.Warning = warnings.Join(a.plan.IncludedInCountWarning(time.UTC), res.Warning)
 	}
 	if !w.ReadsBack {
 		return

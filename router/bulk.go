@@ -95,22 +95,19 @@ func (r *skuOps) SealKey(ctx context.Context, sku, key string, kind allocator.Ki
 	return api.Time(result.KeyUsedAt()), err
 }
 
-// UndoMovement is Adjust for a request that reverts the stock movement at req.HappenedAt. since is the time of the
-// first attempt. It is also rejected with CodePreconditionFailed if the SKU was counted or created after the movement,
-// and with CodeKeyExpired if the key of the first attempt may have been purged.
-func (r *skuOps) UndoMovement(
-	ctx context.Context, sku, key string, req *api.AdjustRequest, since api.Time,
-) (SKUChangeResult, error) {
+// MovementUndo has the fields of allocator.Adjust that mark an undo.
+type MovementUndo struct {
+	FirstAttemptAt api.Time
+	OriginalSentAt api.Time // It requires RecordsStockTimes.
+}
+
+// UndoMovement is Adjust for a request that reverts the stock movement at req.HappenedAt. It is also rejected with
+// CodePreconditionFailed if the undo is stale, and with CodeKeyExpired if the key of the first attempt may have been purged.
+func (r *skuOps) UndoMovement(ctx context.Context, sku, key string, req *api.AdjustRequest, undo MovementUndo) (SKUChangeResult, error) {
 	command := r.adjustCommand(sku, key, req)
-	command.FirstUndoAttemptAt = allocator.Millis(since)
-	result, err := r.proposeAtAnchor(ctx, sku, command)
-	if err == nil && req.Delta > 0 {
-		waitForReusedReadsToExpire(ctx)
-	}
-	if err == nil && command.AllowNegative {
-		result.Effect = r.awaitPolicyVersion(ctx, command.SKU, result.internalPolicyVersion)
-	}
-	return result, err
+	command.FirstUndoAttemptAt = allocator.Millis(undo.FirstAttemptAt)
+	command.OriginalSentAt = allocator.Millis(undo.OriginalSentAt)
+	return r.proposeAdjustment(ctx, command)
 }
 
 // CountUndoFor returns what reverts the count that had the given idempotency key and was applied to the state before.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/plan"
 	"stockade/shard/shardrpc"
@@ -17,17 +18,20 @@ import (
 func (r *core) StateOf(stock *Stock) *plan.State {
 	anchor := stock.Anchor
 	state := &plan.State{
-		SKU:           string(anchor.SKU),
-		Settings:      SettingsAsPatch(anchor),
-		Version:       anchor.Policy.PublicVersion(),
-		Incarnation:   anchor.Policy.Incarnation,
-		CreatedAt:     api.Time(anchor.Created),
-		UpdatedAt:     api.Time(anchor.Updated),
-		Counts:        anchor.Counts,
-		ReceivedUnits: receivedUnits(anchor),
-		Paused:        anchor.Policy.Paused,
-		PausedSince:   r.pausedSince(anchor),
-		StoppedSince:  r.SalesStoppedSince(),
+		SKU:            string(anchor.SKU),
+		Settings:       SettingsAsPatch(anchor),
+		Version:        anchor.Policy.PublicVersion(),
+		Incarnation:    anchor.Policy.Incarnation,
+		CreatedAt:      api.Time(anchor.Created),
+		UpdatedAt:      api.Time(anchor.Updated),
+		Counts:         anchor.Counts,
+		InitialStockAt: api.Time(anchor.InitialStockAt),
+		Paused:         anchor.Policy.Paused,
+		PausedSince:    r.pausedSince(anchor),
+		StoppedSince:   r.SalesStoppedSince(),
+	}
+	if !r.RecordsStockTimes() && mayHaveInitialStock(anchor) {
+		state.UnrecordedInitialStockAt = state.CreatedAt
 	}
 	if len(stock.Cut) > 0 {
 		state.Stock = stock.PlannedStock()
@@ -35,12 +39,12 @@ func (r *core) StateOf(stock *Stock) *plan.State {
 	return state
 }
 
-// receivedUnits returns plan.State.ReceivedUnits.
-func receivedUnits(anchor *allocator.BucketReport) int64 {
-	if anchor.InitialAndRestocked+anchor.NetAdjustment-anchor.Policy.BackorderLimit <= 0 {
-		return 0
-	}
-	return int64(anchor.InitialAndRestocked)
+// RecordsStockTimes reports whether the cluster has the feature format.DatedStock.
+func (r *core) RecordsStockTimes() bool { return r.members.Cluster().Format >= format.DatedStock }
+
+// mayHaveInitialStock reports whether a SKU of format 12 may have been created with units that no count has replaced.
+func mayHaveInitialStock(anchor *allocator.BucketReport) bool {
+	return anchor.InitialAndRestocked > 0 && anchor.Counts.TimedAt == 0 && anchor.Counts.UntimedAt == 0
 }
 
 // AnchorState is StateOf for a SKU of which only the anchor shard was read.

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 
 	"stockade/allocator"
@@ -20,8 +21,11 @@ type PutChecks struct {
 // PlanAndPutSKU is PutSKU for a client's request, which keeps the SKU's value of Tracked if it omits that field. It can also be
 // rejected with an *Objected or a *plan.DroppedRules.
 func (r *Router) PlanAndPutSKU(ctx context.Context, req *PutSKURequest, checks PutChecks) (SKUChangeResult, error) {
+	if req.CountedAt != 0 && !r.RecordsStockTimes() {
+		return SKUChangeResult{}, NotFinalized("the counted_at of a new SKU")
+	}
 	requested, err := r.putCommand(req)
-	if err != nil {
+	if err := cmp.Or(err, r.CheckMovementTime("/counted_at", req.CountedAt)); err != nil {
 		return SKUChangeResult{}, err
 	}
 	return r.Apply(ctx, &Write{

@@ -195,6 +195,11 @@ func (s *Stock) HasShipments() bool {
 	return slices.ContainsFunc(s.Cut, func(b allocator.BucketReport) bool { return b.ShipmentsReported })
 }
 
+// ClusterShipsOrders reports whether any shard has recorded the shipment of a single order, of any SKU.
+func (s *Stock) ClusterShipsOrders() bool {
+	return slices.ContainsFunc(s.Cut, func(b allocator.BucketReport) bool { return b.ShipsOrders })
+}
+
 // TotalLevels returns the SKU's stock levels, summed over all shards.
 func (s *Stock) TotalLevels() api.Sums {
 	a := s.Anchor

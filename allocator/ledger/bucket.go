@@ -77,6 +77,9 @@ type bucket struct {
 
 	emptiedByRemovalAt allocator.Millis // See allocator.BucketReport.EmptiedByRemovalAt.
 
+	// createdEmpty means that the SKU was created without units and without a count. Only the anchor knows it, since format 13.
+	createdEmpty bool
+
 	created allocator.Millis
 	updated allocator.Millis
 

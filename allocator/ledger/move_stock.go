@@ -11,6 +11,8 @@ import (
 // both sides in one log entry: its own bucket of the target SKU receives the units, and transfers them to the
 // target's anchor. Every unit therefore belongs to exactly one SKU at all times, and travels like any other unit.
 //
+// A dated move is a report. Each of its SKUs compares the time with its own last count, and the source can get a shortfall.
+//
 // A move with a due time is an allocation: the unsold units go back to the source SKU at that time. The anchor of
 // the target SKU stores the allocation. Its leader proposes the move back, because other shards may have the units
 // by then.
@@ -111,6 +113,10 @@ func (s *State) moveStock(cmd *allocator.MoveStock) {
 		s.endAllocation(bucketNo, cmd)
 		return
 	}
+	if cmd.At != 0 {
+		s.recordDatedMove(bucketNo, cmd)
+		return
+	}
 	units := cmd.Quantity
 	if cmd.OnlyAllocated {
 		units = min(units, s.allocations.unitsFrom(bucketNo, cmd.To))
@@ -125,6 +131,30 @@ func (s *State) moveStock(cmd *allocator.MoveStock) {
 	s.moveUnitsToSKU(bucketNo, to, units, cmd.BackAt)
 	s.allocations.deductMovedBack(bucketNo, cmd.To, units)
 	s.setPolicyVersionResult(bucketNo)
+}
+
+// recordDatedMove applies a move that has already happened. If the target SKU is deleted while the units are in transit, they
+// are written off, because they have left the source's shelf.
+func (s *State) recordDatedMove(from uint32, cmd *allocator.MoveStock) {
+	to, ok := s.resolveMoveTarget(cmd)
+	removal := movement{units: -cmd.Quantity, at: cmd.At}
+	if !ok || !s.changeUnitsOrReject(from, removal, true, cmd.ClusterAvailable) {
+		return
+	}
+	s.recordStockMovement(allocator.EventStockMoved, from, removal, string(cmd.To))
+	s.allocations.deductMovedBack(from, cmd.To, cmd.Quantity)
+	s.stock.adjust(to, cmd.Quantity)
+	if s.stock.at(to).isAnchor {
+		s.onMovedUnitsReceived(to, movement{units: cmd.Quantity, at: cmd.At, isIncoming: true}, cmd.SKU, 0)
+	} else {
+		peer := allocator.AnchorShard(cmd.To, s.cfg.InUse)
+		movedAt := max(1, s.timeOrLogTime(cmd.At))
+		s.stock.sendToPeer(to, peer, cmd.Quantity)
+		s.outboxes[peer].push(outboxEntry{
+			kind: allocator.MessageStockMovedAt, bucket: to, sourceBucket: from, quantity: cmd.Quantity, ticketOrTime: uint64(movedAt),
+		})
+	}
+	s.settlePossibleShortfall(from)
 }
 
 // resolveMoveTarget returns this shard's bucket of the SKU that receives a move. If another shard anchors that SKU,
@@ -156,10 +186,10 @@ func (s *State) moveUnitsToSKU(from, to uint32, units allocator.Quantity, backAt
 	s.stock.adjust(to, units)
 	source, target := s.stock.at(from), s.stock.at(to)
 	if !source.policy.Deleted {
-		s.recordStockMovement(allocator.EventStockMoved, from, -units, 0, string(target.sku()))
+		s.recordStockMovement(allocator.EventStockMoved, from, movement{units: -units}, string(target.sku()))
 	}
 	if target.isAnchor {
-		s.onMovedUnitsReceived(to, units, source.sku(), backAt)
+		s.onMovedUnitsReceived(to, movement{units: units}, source.sku(), backAt)
 		return
 	}
 	peer := allocator.AnchorShard(target.sku(), s.cfg.InUse)
@@ -180,14 +210,12 @@ func (s *State) returnMovedUnitsToSource(bucketNo uint32, m *allocator.Message) 
 }
 
 // onMovedUnitsReceived records at the anchor of the target SKU that units have arrived from another SKU.
-func (s *State) onMovedUnitsReceived(
-	bucketNo uint32, units allocator.Quantity, from allocator.SKU, backAt allocator.Millis,
-) {
-	s.recordStockMovement(allocator.EventStockMoved, bucketNo, units, 0, string(from))
+func (s *State) onMovedUnitsReceived(bucketNo uint32, m movement, from allocator.SKU, backAt allocator.Millis) {
+	s.recordStockMovement(allocator.EventStockMoved, bucketNo, m, string(from))
 	if backAt == 0 {
-		s.capOverdueAllocations(bucketNo, units)
+		s.capOverdueAllocations(bucketNo, m.units)
 	} else {
-		s.allocations.add(allocation{bucket: bucketNo, moveBackAt: backAt, units: units, sourceSKU: from.Clone()})
+		s.allocations.add(allocation{bucket: bucketNo, moveBackAt: backAt, units: m.units, sourceSKU: from.Clone()})
 	}
 }
 

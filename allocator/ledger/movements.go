@@ -14,10 +14,20 @@ import (
 //
 // A count therefore only needs to state its time. Conversely, the last count already includes every movement that
 // happened before it. If such a movement is reported late, it changes the book inventory but not the on-hand stock.
+// The initial stock can include a movement too (initial_stock.go).
 //
 // A non-anchor shard uses the same log for the movements that it has not sent to the anchor yet.
 
-// stockMovement is the change of a SKU's book inventory at one time.
+// movement is a change of a SKU's book inventory, as a command reports it.
+type movement struct {
+	units allocator.Quantity
+	at    allocator.Millis // Zero means now.
+	// isIncoming means that the movement brings units from outside the SKU, or reverts one that did. The units of the SKU's
+	// own orders cannot be older than the SKU.
+	isIncoming bool
+}
+
+// stockMovement is the logged change of a SKU's book inventory at one time.
 type stockMovement struct {
 	units allocator.Quantity
 	at    allocator.Millis
@@ -112,22 +122,25 @@ func (ml *movementLog) mergeOlderEntriesBySecond(countedAt allocator.Millis) {
 	ml.entries = merged
 }
 
-// recordStockMovement emits the event for a change of a SKU's book inventory, and logs the change at the given time. A
-// zero time means now. If the last inventory count already included the movement, the on-hand stock stays as counted.
-func (s *State) recordStockMovement(
-	kind allocator.EventKind, bucketNo uint32, change allocator.Quantity, at allocator.Millis, reference string,
-) {
-	s.emitSKUEvent(kind, bucketNo, change, reference)
-	if s.format5Since == 0 || change == 0 {
+// recordStockMovement emits the event for a movement, and logs it. If the stock already included the movement, the on-hand
+// stock stays as it was.
+func (s *State) recordStockMovement(kind allocator.EventKind, bucketNo uint32, m movement, reference string) {
+	s.emitSKUEvent(kind, bucketNo, m.units, reference)
+	if s.format5Since == 0 || m.units == 0 {
 		return
 	}
-	s.appendToMovementLog(bucketNo, s.recordedMovementTime(bucketNo, at), change)
+	s.appendToMovementLog(bucketNo, s.recordedMovementTime(bucketNo, m.at), m.units)
 	s.pruneMovementLog(bucketNo)
-	if s.includedInLastCount(bucketNo, at) {
-		s.applyCountCorrection(bucketNo, -change)
-		s.preventUndoIfInPreviousCount(bucketNo, at)
-		s.emitSKUEvent(allocator.EventStockCounted, bucketNo, -change, "")
+	if s.stockIncludes(bucketNo, m) {
+		s.applyCountCorrection(bucketNo, -m.units)
+		s.emitSKUEvent(allocator.EventStockCounted, bucketNo, -m.units, "")
 	}
+	s.preventUndoIfInEarlierStock(bucketNo, m)
+}
+
+// stockIncludes reports whether the last count of a SKU, or its initial stock, has already included a movement.
+func (s *persistentState) stockIncludes(bucketNo uint32, m movement) bool {
+	return s.includedInLastCount(bucketNo, m.at) || m.arrivedBefore(s.initialStockAt(s.stock.at(bucketNo)))
 }
 
 // capOverdueAllocations runs after a SKU has received units permanently. It caps the SKU's overdue allocations at

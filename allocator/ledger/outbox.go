@@ -2,7 +2,7 @@ package ledger
 
 import "stockade/allocator"
 
-// MaxOutboxMessages limits the messages that wait for one destination shard to about 1.5 MiB, so that a long outage
+// MaxOutboxMessages limits the messages that wait for one destination shard to about 2 MiB, so that a long outage
 // of that shard does not exhaust the memory of the others. When an outbox is full, transfers and policy changes are
 // rejected with allocator.CodeOutboxFull.
 //
@@ -13,7 +13,7 @@ import "stockade/allocator"
 //   - returned shipments, with one message per returned line
 const MaxOutboxMessages = 65536
 
-// outboxChunkSize is the number of messages that share one memory allocation of 6 KiB.
+// outboxChunkSize is the number of messages that share one memory allocation of 8 KiB.
 const outboxChunkSize = 256
 
 // outboxEntry is the stored form of a message in an outbox. The SKU and its policy are read from the bucket when
@@ -22,6 +22,7 @@ type outboxEntry struct {
 	quantity     allocator.Quantity // See allocator.Message.Quantity.
 	ticketOrTime uint64             // A reservation's sequence number, a time, or the source and due time of a move.
 	bucket       uint32
+	sourceBucket uint32 // The bucket of the source SKU of an allocator.MessageStockMovedAt.
 	// Zero means a transfer of units, or only the policy if quantity is zero.
 	kind allocator.MessageKind
 }

@@ -47,7 +47,8 @@ func (s *State) shipWithoutReceipt(cmd *allocator.Ship) (final bool) {
 		b := s.stock.edit(bucketNo)
 		b.purgedCommitted -= l.Quantity
 		b.purgedShipped += l.Quantity
-		b.clientReportsShipments = true
+		s.noteShipmentOfOrder(bucketNo)
+		s.logDeparture(departure{bucket: bucketNo, units: l.Quantity, leftAt: cmd.At})
 		s.stock.markShipped(bucketNo, accountCommitted, l.Quantity)
 		s.reportShippedChangeToAnchor(bucketNo, cmd.At)
 	}

@@ -25,6 +25,10 @@ func (s *State) applyReturn(cmd *allocator.Return) (final bool) {
 		// they have shipped.
 		return cmd.From == allocator.FromShipped
 	}
+	if cmd.WithoutClientKey && s.rejectIfMayRepeatReturn(sale) {
+		s.setSaleResult(sale)
+		return false
+	}
 	s.returnSelectedUnits(sale, cmd.WriteOff, s.clampToSaleTimeBeforeRules6(sale.soldAt, cmd.At))
 	s.setSaleResult(sale)
 	if !sale.receiptOnly {
@@ -128,6 +132,7 @@ func (s *State) returnSelectedUnits(sale *loadedSale, writeOff bool, at allocato
 		if q == 0 {
 			continue
 		}
+		s.logDepartureOfLine(sale, l, at)
 		released := s.unarrivedUnitsInWriteOff(sale, i, writeOff)
 		s.deductFromUnfilledPreorder(sale, i, l.selectedUnshipped-released, writeOff)
 		s.deductFromUnfilledPreorder(sale, i, released, false)

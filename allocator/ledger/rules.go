@@ -65,6 +65,11 @@ import "stockade/allocator"
 //
 //   - A pause stores its time, and since when the SKU has sold nothing. Its result says whether it has paused the SKU (sku.go).
 //   - A creation can require that the SKU is absent, and a replacement can leave an equal policy as it is (sku.go).
+//   - A creation can be a count. The initial stock of any other SKU includes the earlier deliveries (initial_stock.go).
+//   - A move can have a time (move_stock.go), and a restock a former key (adjust.go).
+//   - A dated movement can be undone after a count (undo.go).
+//   - A shipment or a return without a key is rejected if it could be a retry (keyless.go).
+//   - A shard records that it ships single orders (ship.go), and logs the departures of committed units (departures.go).
 
 // Rules returns the version of the rules by which the shard applies commands.
 func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }

@@ -20,13 +20,14 @@ func (s *State) ship(cmd *allocator.Ship) (final bool) {
 	if sale == nil || s.format5Since == 0 && s.rejectIfReturnWindowExpired(sale) {
 		return final
 	}
-	if !s.selectShippedUnits(sale, cmd.Lines) {
+	if !s.selectShippedUnits(sale, cmd.Lines) || cmd.Key == (allocator.Key{}) && s.rejectIfMayRepeatShipment(sale) {
 		s.setSaleResult(sale)
 		return false
 	}
 	shipped := false
 	for i, l := range sale.lines {
 		shipped = shipped || l.selectedUnshipped > 0
+		s.logDepartureOfLine(sale, &l, cmd.At)
 		s.shipLine(sale, i)
 		s.reportShippedChangeToAnchor(l.bucket, s.clampToSaleTimeBeforeRules6(sale.soldAt, cmd.At))
 	}
@@ -87,11 +88,17 @@ func (s *State) shipLine(sale *loadedSale, i int) {
 	}
 	s.deductFromUnfilledPreorder(sale, i, l.selectedUnshipped, true)
 	s.stock.markShipped(l.bucket, accountCommitted, l.selectedUnshipped)
-	s.stock.edit(l.bucket).clientReportsShipments = true
+	s.noteShipmentOfOrder(l.bucket)
 	m := &l.progress
 	m.Shipped += uint32(l.selectedUnshipped)
 	m.LastShippedOffsetSeconds = uint32((s.clock.now - sale.pageBaseTime + 999) / 1000)
 	sale.keepReceiptFrom(sale.pageBaseTime + allocator.Millis(m.LastShippedOffsetSeconds)*1000)
+}
+
+// noteShipmentOfOrder records that a client reports the shipments of single orders.
+func (s *State) noteShipmentOfOrder(bucketNo uint32) {
+	s.stock.edit(bucketNo).clientReportsShipments = true
+	s.shipsOrders = s.usesRules13()
 }
 
 // reportShippedChangeToAnchor reports how a bucket's shipped total has changed since the last report. The anchor
@@ -108,7 +115,7 @@ func (s *State) reportShippedChangeToAnchor(bucketNo uint32, at allocator.Millis
 	}
 	switch {
 	case b.isAnchor && change != 0:
-		s.recordStockMovement(allocator.EventSKUShipped, bucketNo, -change, at, "")
+		s.recordStockMovement(allocator.EventSKUShipped, bucketNo, movement{units: -change, at: at}, "")
 	case b.isAnchor:
 	case s.format5Since != 0:
 		s.queueShipmentForAnchor(bucketNo, change, s.timeOrLogTime(at))
@@ -178,7 +185,7 @@ func (s *State) onShipmentMessage(bucketNo uint32, change allocator.Quantity, at
 	if !s.usesRules6() { // A write-off sends the same message as a shipment. The sender's own flag distinguishes them.
 		b.clientReportsShipments = true
 	}
-	s.recordStockMovement(allocator.EventSKUShipped, bucketNo, -change, at, "")
+	s.recordStockMovement(allocator.EventSKUShipped, bucketNo, movement{units: -change, at: at}, "")
 }
 
 // shipUnitsSoldBefore marks all units of a SKU as shipped that this shard sold before a cutoff time. It stores the
@@ -204,6 +211,7 @@ func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSoldBefore) {
 	b.clientReportsShipments = true
 	b.shippedIfSoldBefore = max(b.shippedIfSoldBefore, before)
 	s.stock.markShipped(bucketNo, accountCommitted, q)
+	s.logDeparture(departure{bucket: bucketNo, units: q, soldAt: max(0, before-1), leftAt: cmd.At})
 	s.reportShippedChangeToAnchor(bucketNo, s.clampToSaleTimeBeforeRules6(before, cmd.At))
 }
 

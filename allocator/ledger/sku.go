@@ -140,6 +140,7 @@ func (s *State) createSKU(cmd *allocator.PutSKU) {
 	if cmd.Paused && s.usesRules13() {
 		s.recordPauseTimes(bucketNo, 0)
 	}
+	s.recordInitialCount(bucketNo, cmd)
 	s.stock.deposit(bucketNo, deposit)
 	if cmd.OnHand < 0 {
 		s.changeOnHandAllowingShortfall(bucketNo, cmd.OnHand)
@@ -307,25 +308,6 @@ func (s *State) sendPolicyToActiveShards(bucketNo uint32) {
 	}
 }
 
-func (s *State) restock(cmd *allocator.Restock) {
-	if cmd.ReturnedAfter != 0 && cmd.ReturnedAfter <= s.records.Receipts.PurgedSalesUntil {
-		s.result.Code = allocator.CodeReturnPeriodOver
-		return
-	}
-	bucketNo, ok := s.findAnchoredStockOrReject(cmd.SKU)
-	if !ok && cmd.MayDiscard {
-		s.resetResult() // The success uses up the key, so that a retry cannot restock a later SKU of the same name.
-		return
-	}
-	if !ok || s.rejectIfExceedsMaxOnHand(bucketNo, cmd.Quantity) {
-		return
-	}
-	s.stock.deposit(bucketNo, cmd.Quantity)
-	s.setPolicyVersionResult(bucketNo)
-	s.capOverdueAllocations(bucketNo, cmd.Quantity)
-	s.recordStockMovement(allocator.EventRestocked, bucketNo, cmd.Quantity, cmd.At, cmd.Reference)
-}
-
 // rejectIfExceedsMaxOnHand rejects the command if q more units would raise the on-hand stock above
 // allocator.MaxOnHand, and reports whether it did.
 func (s *State) rejectIfExceedsMaxOnHand(bucketNo uint32, q allocator.Quantity) bool {
@@ -355,43 +337,6 @@ func (s *State) rejectIfNotEnoughInStock(bucketNo uint32, q allocator.Quantity) 
 	shortage := allocator.Shortage{SKU: b.sku(), Requested: q + b.unitsNotInStock, Available: available, HasBucket: true}
 	s.rejectRemovalBeyondAvailable(shortage)
 	s.result.Requested, s.result.Available = q, max(0, available-b.unitsNotInStock)
-	return true
-}
-
-// adjust applies an allocator.Adjust.
-func (s *State) adjust(cmd *allocator.Adjust) {
-	bucketNo, ok := s.findAnchoredStockOrReject(cmd.SKU)
-	if !ok || s.rejectIfUndoIsStale(bucketNo, cmd) || !s.applyAdjustmentOrReject(bucketNo, cmd) {
-		return
-	}
-	s.setPolicyVersionResult(bucketNo)
-	s.capOverdueAllocations(bucketNo, cmd.Delta)
-	s.recordStockMovement(allocator.EventAdjusted, bucketNo, cmd.Delta, cmd.At, cmd.Reason)
-	if cmd.AllowNegative { // The router waits until all shards have the policy version that stops the sale.
-		s.recallPulledUnitsIfShort(bucketNo)
-		s.settleAvailableUnits(bucketNo)
-		s.setStockLevelsResult(bucketNo)
-	}
-}
-
-// applyAdjustmentOrReject changes the units of a bucket by an adjustment. If the adjustment is impossible, it sets a
-// rejection and returns false.
-func (s *State) applyAdjustmentOrReject(bucketNo uint32, cmd *allocator.Adjust) bool {
-	switch {
-	case s.includedInLastCount(bucketNo, cmd.At): // The on-hand stock will not change, so no check is needed.
-		s.stock.adjust(bucketNo, cmd.Delta)
-		return true
-	case cmd.AllowNegative && cmd.Delta < 0:
-		if s.rejectIfTransferMayAvoidShortfall(s.stock.at(bucketNo), cmd.Delta, cmd.ClusterAvailable) {
-			return false
-		}
-		s.changeOnHandAllowingShortfall(bucketNo, cmd.Delta)
-		return true
-	case s.rejectIfExceedsMaxOnHand(bucketNo, cmd.Delta), s.rejectIfNotEnoughInStock(bucketNo, -cmd.Delta):
-		return false
-	}
-	s.stock.adjust(bucketNo, cmd.Delta)
-	s.noteRemoval(bucketNo, -cmd.Delta)
 	return true
 }
 

@@ -41,6 +41,10 @@ func Restore(r io.Reader) (*State, error) {
 		in.readGrownLines(s)
 		marker = in.U64()
 	}
+	if marker == snapshotShipmentsMarker && s.usesRules13() {
+		in.readShipments(s)
+		marker = in.U64()
+	}
 	in.Check(marker == snapshotEndMarker, "missing end marker")
 	in.ExpectEOF()
 	if in.Err != nil {
@@ -202,8 +206,9 @@ func (r snapshotReader) readBucketV3Fields(b *bucket) {
 	b.policy.LowAt = r.readQuantity()
 	b.alertQuietUntil = allocator.Millis(r.U64())
 	b.reportedAlertLevel = stockAlertLevel(r.U8())
-	flags := r.Bits(4)
+	flags := r.Bits(5)
 	b.clientReportsShipments = flags&1 != 0
+	b.createdEmpty = flags&16 != 0
 	if flags&2 != 0 {
 		b.lastFutureCount = futureCount{statedAt: r.readTime("stated count time"), recordedAt: r.readTime("count time")}
 		r.Check(b.lastFutureCount.statedAt != 0, "bad bucket")
@@ -383,6 +388,9 @@ func (r snapshotReader) readMessageKindAndTicket(entry *outboxEntry, numBuckets 
 	case allocator.MessageWaitlistJoinedOrLeft, allocator.MessageWaitlistOffer, allocator.MessageWaitlistBackorderOffer,
 		allocator.MessageBackorderReserved, allocator.MessageBackorderSold, allocator.MessageBackorderFilled:
 		r.Check(entry.ticketOrTime != 0 && entry.ticketOrTime <= allocator.MaxSeq, "missing ticket")
+	case allocator.MessageStockMovedAt:
+		entry.sourceBucket = uint32(r.U64AtMost(uint64(numBuckets-1), "source of a move"))
+		fallthrough
 	case allocator.MessageShippedAt, allocator.MessageReturnedUnits:
 		r.Check(entry.ticketOrTime != 0 && entry.ticketOrTime <= uint64(allocator.MaxLogTime), "missing time")
 	case allocator.MessageStockMoved:

@@ -21,11 +21,13 @@ import (
 //   - 5: adds the rules version, bulk jobs and the text hashes of receipts (format 6)
 //
 // From format 7 on, the resets of per-buyer counts precede the end marker, if there are any. They have their own marker.
+// From format 13 on, the shard's facts about shipments follow in the same way.
 const (
-	snapshotMagic        = 0x314b4f5453 // "STOK1"
-	snapshotVersion      = 5
-	snapshotEndMarker    = 0x444e45     // "END"
-	snapshotResetsMarker = 0x5445534552 // "RESET"
+	snapshotMagic           = 0x314b4f5453 // "STOK1"
+	snapshotVersion         = 5
+	snapshotEndMarker       = 0x444e45     // "END"
+	snapshotResetsMarker    = 0x5445534552 // "RESET"
+	snapshotShipmentsMarker = 0x5350494853 // "SHIPS"
 )
 
 // These are the encoded sizes of the fixed-size parts of a snapshot.
@@ -72,6 +74,10 @@ func (v *View) WriteTo(out io.Writer) (int64, error) {
 		w.Uint64s(snapshotResetsMarker)
 		v.writeBuyerResets(w)
 	}
+	if v.shipsOrders || len(v.departures) > 0 {
+		w.Uint64s(snapshotShipmentsMarker)
+		v.writeShipments(w)
+	}
 	w.Uint64s(snapshotEndMarker)
 	w.Flush()
 	return w.BytesWritten, w.Err
@@ -114,7 +120,7 @@ func (v *View) writeStock(w *container.SnapshotWriter) {
 			w.Buf = append(w.Buf, byte(b.reportedAlertLevel))
 			hasFutureCount := b.lastFutureCount != futureCount{}
 			hasPauseTimes := b.lastPauseOrResume.PausedAt != 0
-			w.Bits(b.clientReportsShipments, hasFutureCount, b.emptiedByRemovalAt != 0, hasPauseTimes)
+			w.Bits(b.clientReportsShipments, hasFutureCount, b.emptiedByRemovalAt != 0, hasPauseTimes, b.createdEmpty)
 			if hasFutureCount {
 				w.Uint64s(uint64(b.lastFutureCount.statedAt), uint64(b.lastFutureCount.recordedAt))
 			}
@@ -207,6 +213,9 @@ func (v *View) writeOutboxes(w *container.SnapshotWriter) {
 			entry := box.at(seq)
 			if w.Version > 3 {
 				w.Uint64s(uint64(entry.quantity), uint64(entry.kind)<<32|uint64(entry.bucket), entry.ticketOrTime)
+				if entry.kind == allocator.MessageStockMovedAt {
+					w.Uint64s(uint64(entry.sourceBucket))
+				}
 				continue
 			}
 			w.EnsureRoom(legacyOutboxEntryBytes)

@@ -167,6 +167,9 @@ type persistentState struct {
 	hasDeferredTickets bool
 
 	salesStopGeneration allocator.SalesGeneration
+
+	shipsOrders bool // See allocator.BucketReport.ShipsOrders.
+	departures  departureLog
 }
 
 // logClock contains the log time, and counts the work that was done at the current timestamp. The work is limited per
@@ -224,6 +227,7 @@ func (s *State) BeginBatch(timestamp allocator.Millis) error {
 		s.clock = logClock{now: timestamp}
 		s.pruneNextMovementLogAndReceiptPage()
 		s.bulkJobs.purgeExpired(timestamp)
+		s.departures.prune(timestamp)
 		s.buyerCounters.sweepOutdatedCounters()
 		if s.usesRules6() {
 			s.records.CloseCurrentPageIfDue(timestamp)
@@ -333,12 +337,7 @@ func (s *State) dispatch(c allocator.Command) error {
 	case *allocator.PutSKU:
 		return s.putSKUIdempotently(c)
 	case *allocator.Restock:
-		op := idempotentOp{kind: allocator.KindRestock, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
-		op.keyOutlivesSKU = c.FollowsReturn
-		return s.applyIdempotently(op, func() bool {
-			s.restock(c)
-			return s.finalizeUnlessTransferMayHelp(allocator.ClusterAvailable{})
-		})
+		return s.restockIdempotently(c)
 	case *allocator.Adjust:
 		op := idempotentOp{kind: allocator.KindAdjust, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
 		op.returnsStockLevels = c.AllowNegative
@@ -357,9 +356,11 @@ func (s *State) dispatch(c allocator.Command) error {
 	case *allocator.MoveStock:
 		op := idempotentOp{kind: allocator.KindMoveStock, key: c.Key, fingerprint: c.Fingerprint, keyTime: c.KeyTime, sku: c.SKU}
 		op.replayOnly = c.ReplayOnly
+		op.returnsStockLevels = c.At != 0
 		return s.applyIdempotently(op, func() bool {
 			s.moveStock(c)
-			return s.finalizeUnlessTransferMayHelp(c.ClusterAvailable)
+			isRejectedReport := c.At != 0 && s.result.Code != allocator.CodeOK
+			return s.finalizeUnlessTransferMayHelp(c.ClusterAvailable) && !isRejectedReport
 		})
 	case *allocator.SetPaused:
 		return s.setPausedIdempotently(c)

@@ -104,7 +104,11 @@ func (s *State) receiveMessage(from allocator.ShardID, m *allocator.Message) {
 		s.returnMovedUnitsToSource(bucketNo, m)
 	case m.Kind == allocator.MessageStockMoved:
 		s.stock.edit(bucketNo).shippedElsewhereLessMovedIn -= m.Quantity
-		s.onMovedUnitsReceived(bucketNo, m.Quantity, m.SourceSKU, m.BackAt)
+		s.onMovedUnitsReceived(bucketNo, movement{units: m.Quantity}, m.SourceSKU, m.BackAt)
+	case m.Kind == allocator.MessageStockMovedAt && !b.policy.Deleted:
+		s.stock.edit(bucketNo).shippedElsewhereLessMovedIn -= m.Quantity
+		arrival := movement{units: m.Quantity, at: allocator.Millis(m.ReservationSeqOrTime), isIncoming: true}
+		s.onMovedUnitsReceived(bucketNo, arrival, m.SourceSKU, 0)
 	case m.Kind == allocator.MessageWaitlistOffer, m.Kind == allocator.MessageWaitlistBackorderOffer:
 		s.applyWaitlistOffer(bucketNo, m.ReservationSeqOrTime, m.Quantity)
 	case m.Kind == allocator.MessageReturnedUnits && !b.policy.Deleted:

@@ -27,16 +27,15 @@ func (s *State) reportUseOrSealKey(c *allocator.SealKey) error {
 	return nil
 }
 
-// rejectIfUndoIsStale rejects an Adjust that reverts a movement, if a later count or a new SKU of the same name has
-// replaced the stock that the movement changed. It reports whether it rejected the command.
+// rejectIfUndoIsStale rejects an Adjust that reverts a movement, if it cannot be known whether the stock still has the
+// movement's units. It reports whether it rejected the command.
 func (s *State) rejectIfUndoIsStale(bucketNo uint32, c *allocator.Adjust) bool {
-	b := s.stock.at(bucketNo)
 	switch {
 	case c.FirstUndoAttemptAt == 0:
 		return false
 	case s.returnWindowExpired(c.FirstUndoAttemptAt): // The key of an earlier attempt may have been purged.
 		s.rejectWithSKU(allocator.CodeKeyExpired, c.SKU)
-	case max(b.lastTimedCountAt, b.lastUntimedCountAt) >= c.At, b.created > c.At:
+	case c.IsStaleUndo(s.stock.at(bucketNo).created, s.stock.at(bucketNo).countState()):
 		s.rejectWithSKU(allocator.CodePreconditionFailed, c.SKU)
 	default:
 		return false
@@ -65,10 +64,14 @@ func (s *State) extendCountChain(bucketNo uint32, before allocator.CountState, k
 	}
 }
 
-// preventUndoIfInPreviousCount runs for a late movement that the last count already included. If the count before that
-// included the movement too, the state that an undo would restore is outdated: it would apply the movement twice.
-func (s *State) preventUndoIfInPreviousCount(bucketNo uint32, at allocator.Millis) {
-	if b := s.stock.at(bucketNo); at <= b.previousTimedCountAt {
+// preventUndoIfInEarlierStock runs for every movement. If the stock from before the last count included the movement, the
+// state that an undo of that count would restore is outdated: it would apply the movement twice.
+func (s *State) preventUndoIfInEarlierStock(bucketNo uint32, m movement) {
+	b := s.stock.at(bucketNo)
+	isInPreviousCount := s.includedInLastCount(bucketNo, m.at) && m.at <= b.previousTimedCountAt
+	isAfterFirstCount := b.countChain != 0 && b.previousTimedCountAt == 0
+	isInInitialStock := s.usesRules13() && isAfterFirstCount && !b.createdEmpty && m.arrivedBefore(b.created)
+	if isInPreviousCount || isInInitialStock {
 		chain := b.countState().ChainAfter(allocator.Key{})
 		s.stock.edit(bucketNo).countChain = chain
 	}

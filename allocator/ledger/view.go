@@ -30,6 +30,8 @@ func (s *State) Freeze() *View {
 		format5Since:        s.format5Since,
 		hasDeferredTickets:  s.hasDeferredTickets,
 		salesStopGeneration: s.salesStopGeneration,
+		shipsOrders:         s.shipsOrders,
+		departures:          s.departures,
 	}
 	// Before format 5, keysPossiblyLostUntil stops mattering after one retention period, because all keys from before
 	// that time are then too old anyway.

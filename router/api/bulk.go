@@ -136,17 +136,11 @@ type BulkResult struct {
 	// Shipments describes the stock that SoldBefore would leave. It is set only in a dry run, if any of the SKUs has
 	// committed units.
 	Shipments *ShipmentReport `json:"shipments,omitzero"`
-	// RecentCounts warns that a Delta or a SoldBefore without HappenedAt affects SKUs that were counted in the last 7
-	// days. It is nil in a retry.
-	RecentCounts *RecentCounts `json:"recent_counts,omitzero"`
 	// LastCount is the latest count of the SKUs that a Delta or a SoldBefore affects. It is nil in a retry.
 	LastCount *LastCount `json:"last_count,omitzero"`
-	// IncludedInCount is the number of SKUs whose stock on hand does not change, because they were counted at or after
-	// HappenedAt. It is 0 in a retry.
+	// IncludedInCount is the number of SKUs whose stock on hand does not change, because their last count or their
+	// initial stock includes the movement. It is 0 in a retry.
 	IncludedInCount int `json:"included_in_count,omitzero"`
-	// UntimedCounts is the number of SKUs whose stock may change twice, because the movement may have come before a count
-	// that had only a book inventory. It is 0 in a retry.
-	UntimedCounts int `json:"untimed_counts,omitzero"`
 	// WaitlistEntries is the number of waitlist entries that the SKUs of a restock had before it. They are served first.
 	// It is 0 in a retry.
 	WaitlistEntries int64 `json:"waitlist_entries,omitzero"`

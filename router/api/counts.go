@@ -1,16 +1,5 @@
 package api
 
-// RecentCounts describes the SKUs of an undated stock movement that were counted in the last 7 days. If the movement
-// came before such a count, the count already includes its units, so the request needs happened_at.
-type RecentCounts struct {
-	// SKUs is the number of SKUs.
-	SKUs int `json:"skus"`
-	// SKU is the SKU with the latest count.
-	SKU string `json:"sku"`
-	// CountedAt is the time of that count.
-	CountedAt Time `json:"counted_at"`
-}
-
 // LastCount is the latest inventory count of the SKUs of a stock movement, whatever its age. It omits counts without a time.
 type LastCount struct {
 	// SKU is the SKU that was counted last.

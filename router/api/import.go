@@ -73,10 +73,7 @@ type ImportResult struct {
 	RecountShipment *StockAfterShipment `json:"recount_shipment,omitempty"`
 	// CountDifference is set if stock has moved since the row's count, so that After differs from the counted quantity.
 	CountDifference *CountDifference `json:"count_difference,omitempty"`
-	// RecentCountAt is the time of the SKU's last count. It is set only if the row is a restock without a time, and if
-	// that count was in the last seven days.
-	RecentCountAt Time `json:"recent_count_at,omitzero"`
-	// LastCountedAt is like RecentCountAt, for a count of any age.
+	// LastCountedAt is the time of the SKU's last count. It is set only if the row is a restock without a time.
 	LastCountedAt Time `json:"last_counted_at,omitzero"`
 	// Divergence is [OpeningCheck.Divergence] for the row's limit group. Only the first changed row of a group has it.
 	Divergence string `json:"divergence,omitempty"`
@@ -135,8 +132,8 @@ const (
 	ImportWarningOldWaitlist = "old-waitlist"
 	// ImportWarningWaitlistServedFirst means that the import adds units to SKUs that have a waitlist.
 	ImportWarningWaitlistServedFirst = "waitlist-served-first"
-	// ImportWarningIncludedInCount means that a restock leaves the stock on hand unchanged, because a later count has
-	// already included its units.
+	// ImportWarningIncludedInCount means that a restock leaves the stock on hand unchanged, because a later count or the
+	// initial stock has already included its units.
 	ImportWarningIncludedInCount = "included-in-count"
 	// ImportWarningPolicyNotApplied means that a row of an export differs from a policy that was updated after the export.
 	// The import does not update policies, so the SKU keeps its own.
@@ -209,8 +206,6 @@ type ImportSummary struct {
 	RecountShipments *ShipmentReport `json:"recount_shipments,omitempty"`
 	// CountDifferences explains the counts that leave another quantity than the file has. It is nil if there are none.
 	CountDifferences *CountDifferences `json:"count_differences,omitempty"`
-	// RecentCounts describes the rows that have [ImportResult.RecentCountAt]. It is nil if there are none.
-	RecentCounts *RecentCounts `json:"recent_counts,omitempty"`
 	// LastCount is the latest count of the SKUs whose restock has no time. It is nil if there is none.
 	LastCount *LastCount `json:"last_count,omitzero"`
 	// Reasons describes why rows were rejected or skipped, most frequent reason first.

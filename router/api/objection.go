@@ -11,6 +11,8 @@ type Objection struct {
 	Count int `json:"count,omitzero"`
 	// SKUs lists the first 10 of those SKUs.
 	SKUs []string `json:"skus,omitempty"`
+	// Hint names the parameter that answers the objection, if "allow" cannot override it.
+	Hint *Hint `json:"hint,omitempty"`
 }
 
 // These constants are the codes of an [Objection]. Later releases may add codes.
@@ -29,10 +31,12 @@ const (
 	ObjectionUnknownExclusion = "unknown-exclusion"
 	// ObjectionMissingOrders means that sales resume after a restore, although no re-entry has been completed.
 	ObjectionMissingOrders = "missing-orders"
-	// ObjectionMayBeCounted means that an inventory count or the initial stock may already include a delivery.
+	// ObjectionMayBeCounted means that the time of a delivery does not show whether the stock already includes it.
 	ObjectionMayBeCounted = "may-be-counted"
 	// ObjectionCountCreatesSKU means that an imported count names a SKU that does not exist.
 	ObjectionCountCreatesSKU = "count-creates-sku"
+	// ObjectionEmptiesCatalog means that an imported count omits most of the SKUs that are in stock, and would set them to 0.
+	ObjectionEmptiesCatalog = "empties-catalog"
 	// ObjectionSimilarSKU means that an imported new SKU differs from an existing one only in case or in leading zeros.
 	ObjectionSimilarSKU = "similar-sku"
 	// ObjectionChangedSinceExport means that a row of an export would change a policy that was updated after the export.
@@ -56,6 +60,7 @@ func ObjectionCodes() []string {
 		ObjectionMissingOrders,
 		ObjectionMayBeCounted,
 		ObjectionCountCreatesSKU,
+		ObjectionEmptiesCatalog,
 		ObjectionSimilarSKU,
 		ObjectionChangedSinceExport,
 		ObjectionAllSKUs,

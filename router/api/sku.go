@@ -208,6 +208,9 @@ type PutSKURequest struct {
 	// OnHand is the initial stock of a new SKU. A negative number creates the SKU with a shortfall. Leave OnHand
 	// nil to replace the policy of an existing SKU.
 	OnHand *int64 `json:"on_hand,omitzero"`
+	// CountedAt is the time at which OnHand was counted, which may have any age. The stock then includes every movement up to
+	// that time. Without it, the stock includes only the deliveries from before the creation.
+	CountedAt Time `json:"counted_at,omitzero"`
 	PatchSKURequest
 }
 
@@ -219,6 +222,9 @@ func (r *PutSKURequest) Validate() []FieldError {
 	}
 	if r.OnHand != nil && *r.OnHand != 0 && !IsTracked(r.Tracked) {
 		errs = append(errs, FieldAt("/on_hand", "cannot be set on an untracked SKU, which has no stock"))
+	}
+	if r.CountedAt != 0 && (r.OnHand == nil || len(r.Components) > 0 || !IsTracked(r.Tracked)) {
+		errs = append(errs, FieldAt("/counted_at", "can be set only together with on_hand, for a new SKU that has stock of its own"))
 	}
 	errs = append(errs, r.ValidateDraw()...)
 	if r.LimitGroup != "" && r.MaxPerBuyer == 0 && len(r.Components) == 0 {
@@ -447,6 +453,9 @@ type MoveRequest struct {
 	ToSKU string `json:"to_sku"`
 	// Quantity is the number of units to move.
 	Quantity int64 `json:"quantity"`
+	// HappenedAt is the time when the units left the source SKU. A move with a time is always recorded, even if it causes a
+	// shortfall. Without a time, only available units can move.
+	HappenedAt Time `json:"happened_at,omitzero"`
 	// BackAt must be zero, or the move is rejected. The field remains so that the retry of a move that an earlier release
 	// has applied still succeeds. To set units aside for a time, use a quota (docs/selling/quotas.md).
 	BackAt Time `json:"back_at,omitzero"`

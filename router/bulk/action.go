@@ -84,6 +84,7 @@ func (j *job) undoableAction() undoableAction {
 			allowNegative: a.AllowNegative,
 			reference:     a.Reference,
 			happenedAt:    a.HappenedAt,
+			hasDatedUndo:  j.header.HasDatedUndo,
 			startedAt:     j.startedAt,
 			undoStartedAt: j.undoStartedAt,
 		}
@@ -133,7 +134,7 @@ func checkShipmentOfNamedSKU(sku string, components []api.Component, selection [
 }
 
 func (a shipAction) apply(ctx context.Context, t *skuTask) error {
-	_, err := a.router.ShipSold(ctx, t.sku, "", &api.ShipSKURequest{SoldBefore: a.soldBefore, HappenedAt: a.happenedAt})
+	_, err := a.router.ShipSold(ctx, t.sku, &api.ShipSKURequest{SoldBefore: a.soldBefore, HappenedAt: a.happenedAt})
 	if err == nil {
 		t.step.State = stepChanged
 	}

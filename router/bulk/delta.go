@@ -25,6 +25,7 @@ type deltaAction struct {
 	allowNegative bool
 	reference     string
 	happenedAt    api.Time
+	hasDatedUndo  bool // See jobHeader.HasDatedUndo.
 	startedAt     api.Time
 	undoStartedAt api.Time
 }
@@ -93,6 +94,7 @@ func (a deltaAction) cancelPlan(ctx context.Context, t *skuTask) error {
 func (a deltaAction) opposite(at api.Time) oppositeMovement {
 	return oppositeMovement{
 		key: "undo " + a.jobID, originalDelta: a.delta, originalAt: at, skuExistedAt: a.startedAt, undoStartedAt: a.undoStartedAt,
+		isDated: a.hasDatedUndo && at == a.happenedAt,
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 //
 //	Part of a row  Its undo                                   Unless
 //	creation       deletes the SKU                            the SKU has been used, in which case it is paused
-//	delivery       removes the units, even into a shortfall   the SKU has been counted since, or is deleted
+//	delivery       removes the units, even into a shortfall   a count has replaced an undated one, or the SKU is deleted
 //	count          restores the stock, with later movements   the SKU has been counted since
 //	policy         restores the previous values               one of the same fields has been edited since
 type importReverter struct {
@@ -38,6 +38,7 @@ func (r importReverter) oppositeOfDelivery(s *step) oppositeMovement {
 		skuExistedAt:  r.job.startedAt,
 		undoStartedAt: r.job.undoStartedAt,
 	}
+	opposite.isDated = r.job.header.HasDatedUndo && opposite.originalAt == s.Row.HappenedAt
 	if s.Row.Creates {
 		opposite.skuExistedAt = s.At
 	}
@@ -103,8 +104,7 @@ func (r importReverter) sealDelivery(ctx context.Context, sku string, s *step) (
 	if err != nil || appliedAt == 0 {
 		return 0, err
 	}
-	line := allocator.Line{SKU: allocator.SKU(sku), Quantity: allocator.Quantity(s.Row.Delivered)}
-	current, err := r.router.FindDeliveries(ctx, delivery.Reference, []allocator.Line{line})
+	current, err := r.router.FindDeliveries(ctx, []router.DeliveryLine{{SKU: sku, Reference: delivery.Reference, Quantity: s.Row.Delivered}})
 	if err != nil || current[0].Delivery != delivery || !current[0].SameQuantity {
 		return 0, err
 	}

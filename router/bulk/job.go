@@ -57,6 +57,8 @@ type jobHeader struct {
 	Action
 	// Allow is the parameter allow of the first attempt. It is empty in the jobs of formats 6 to 11, which meet no objection.
 	Allow string `json:"allow,omitempty"`
+	// HasDatedUndo means that the job began under format 13, so that the ledger compares a dated movement and its undo alike.
+	HasDatedUndo bool `json:"dated_undo,omitzero"`
 }
 
 // allowed returns the objections that the job overrides.

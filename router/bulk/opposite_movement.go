@@ -7,6 +7,7 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/plan"
 )
 
 // oppositeMovement is the adjustment that undoes a stock movement of a bulk change or of an import. It removes units
@@ -18,6 +19,17 @@ type oppositeMovement struct {
 	originalAt    api.Time // The time of the original movement.
 	skuExistedAt  api.Time // A time at which the SKU of the original movement existed, or zero if none is known.
 	undoStartedAt api.Time
+	// isDated means that originalAt is the time that the original stated, and that the job has jobHeader.HasDatedUndo. The stock
+	// then includes the undo exactly if it includes the original.
+	isDated bool
+}
+
+// originalSentAt returns allocator.Adjust.OriginalSentAt.
+func (m oppositeMovement) originalSentAt() api.Time {
+	if m.isDated {
+		return m.skuExistedAt
+	}
+	return 0
 }
 
 // movementTime returns the time at which the ledger has recorded a movement, given its stated time, which may be zero. The
@@ -26,13 +38,13 @@ func movementTime(happenedAt, appliedAt api.Time) api.Time {
 	return min(cmp.Or(happenedAt, appliedAt), appliedAt)
 }
 
-// timeFor returns the time of the adjustment, which is normally that of the original movement. The ledger undoes nothing
-// from before a SKU's creation, so such a delivery is undone at the creation instead. A count from in between then leaves
-// too little stock. For a loss, it would leave too much, so the ledger's rejection stays.
+// timeFor returns the time of the adjustment, which is normally that of the original movement. For a job from before
+// format 13, the ledger undoes nothing from before a SKU's creation, so such a delivery is undone at the creation instead. A
+// count from in between then leaves too little stock. For a loss, it would leave too much, so the ledger's rejection stays.
 func (m oppositeMovement) timeFor(anchor *allocator.BucketReport) api.Time {
 	created := api.Time(anchor.Created)
 	isSameSKU := created <= m.skuExistedAt
-	if m.originalDelta > 0 && isSameSKU && lastCountTime(anchor) < m.originalAt {
+	if !m.isDated && m.originalDelta > 0 && isSameSKU && lastCountTime(anchor) < m.originalAt {
 		return max(m.originalAt, created)
 	}
 	return m.originalAt
@@ -47,18 +59,19 @@ func lastCountTime(anchor *allocator.BucketReport) api.Time {
 // either both movements or neither.
 func (m oppositeMovement) send(ctx context.Context, r *router.Router, sku string, effects *commandEffects) error {
 	request := api.AdjustRequest{Delta: -m.originalDelta, Reason: "undone", HappenedAt: m.originalAt, AllowNegative: true}
-	if m.originalAt < m.skuExistedAt { // The movement was dated, so it may precede the SKU.
+	undo := router.MovementUndo{FirstAttemptAt: m.undoStartedAt, OriginalSentAt: m.originalSentAt()}
+	if !m.isDated && m.originalAt < m.skuExistedAt { // The movement may precede the SKU.
 		anchor, err := r.ReadAtAnchor(ctx, sku)
 		if err != nil {
 			return err
 		}
 		request.HappenedAt = m.timeFor(&anchor)
 	}
-	result, err := r.UndoMovement(ctx, sku, m.key, &request, m.undoStartedAt)
+	result, err := r.UndoMovement(ctx, sku, m.key, &request, undo)
 	if hasCode(err, allocator.CodeKeyReused) {
 		// The stored key can belong to an undo by an earlier release, without AllowNegative. Only the same request replays it.
 		request.AllowNegative = false
-		result, err = r.UndoMovement(ctx, sku, m.key, &request, m.undoStartedAt)
+		result, err = r.UndoMovement(ctx, sku, m.key, &request, undo)
 	}
 	effects.sentRevert = effects.sentRevert || !result.Replayed && !isRejection(err)
 	effects.recordStockChange(&result, request.Delta)
@@ -74,9 +87,14 @@ func (m oppositeMovement) send(ctx context.Context, r *router.Router, sku string
 // addTo adds to a reversal what send would do, and returns the rejection that send would return.
 func (m oppositeMovement) addTo(u *reversal) error {
 	anchor := u.stock.Anchor
-	if at := m.timeFor(anchor); lastCountTime(anchor) >= at || api.Time(anchor.Created) > at {
+	at := m.timeFor(anchor)
+	command := allocator.Adjust{At: allocator.Millis(at), OriginalSentAt: allocator.Millis(m.originalSentAt())}
+	if command.IsStaleUndo(anchor.Created, anchor.Counts) {
 		return countedAfterChangeError(u.change.SKU)
 	}
-	u.change.RevertedUnits -= m.originalDelta
+	sku := plan.State{Counts: anchor.Counts, InitialStockAt: api.Time(anchor.InitialStockAt)}
+	if !sku.Includes(at, m.originalDelta > 0) {
+		u.change.RevertedUnits -= m.originalDelta
+	}
 	return nil
 }

@@ -84,9 +84,7 @@ func (p *Preview) planSKUs(ctx context.Context) error {
 	for round := range slices.Chunk(p.selection, skusPerRound) {
 		if err := p.planRound(ctx, round); err != nil {
 			p.readErr = err
-			// An emergency action still reaches the SKUs of the other shards. The dry run of a delivery says that it could not
-			// check the counts, so that the console can ask for a time instead.
-			if p.isEmergency || p.IsDryRun && p.Action.Delta > 0 {
+			if p.isEmergency { // Such an action still reaches the SKUs of the other shards.
 				return nil
 			}
 			return err

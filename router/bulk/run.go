@@ -120,7 +120,7 @@ func (j *job) Apply(ctx context.Context, req *api.BulkRequest, allowed plan.Allo
 	if j.header == nil && !selectionFits(skus) {
 		return errSelectionTooLarge
 	}
-	header := &jobHeader{Fingerprint: requestFingerprint(*req), Action: ActionOf(req), Allow: allowed.String()}
+	header := &jobHeader{Fingerprint: requestFingerprint(*req), Action: ActionOf(req), Allow: allowed.String(), HasDatedUndo: j.router.RecordsStockTimes()}
 	if err := j.storeSelectionAndHeader(ctx, header, skus); err != nil {
 		return err
 	}

@@ -8,7 +8,6 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/plan"
 	"stockade/shard/shardrpc"
 )
 
@@ -32,7 +31,7 @@ func (s shortfalls) set(sku string, units int64) {
 func (s shortfalls) reportRemaining(ctx context.Context, r *router.Router, happenedAt api.Time, progress *Progress) {
 	remaining := make(shortfalls)
 	err := r.ForEachStock(ctx, slices.Collect(maps.Keys(s)), func(stock *router.Stock) {
-		if !plan.IsIncludedInCount(happenedAt, stock.Anchor.Counts) {
+		if !r.AnchorState(stock.Anchor).Includes(happenedAt, false) {
 			remaining.set(string(stock.Anchor.SKU), min(s[stock.Anchor.SKU], stock.TotalLevels().Short))
 		}
 	})

@@ -3,9 +3,7 @@ package httpapi
 import (
 	"context"
 	"slices"
-	"time"
 
-	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/bulk"
@@ -61,23 +59,4 @@ func (c *call) findUnknownSKUs(ctx context.Context, names []string) ([]string, e
 		return nil, err
 	}
 	return slices.DeleteFunc(readable, func(name string) bool { return exists[name] }), nil
-}
-
-// describeMovement returns the warning for a stock movement or a shipment that has succeeded. previous is the SKU before the
-// request, or nil. A replay has its first attempt's time, which may have preceded the last count.
-func (c *call) describeMovement(previous *allocator.BucketReport, change plan.Change, result *router.SKUChangeResult) string {
-	if previous == nil || result.Replayed {
-		return ""
-	}
-	p := plan.For(c.Router.AnchorState(previous), &change, plan.Facts{Now: result.At})
-	return p.IncludedInCountWarning(time.UTC)
-}
-
-// rejectShipmentOfBundle returns the error for a shipment of a bundle. anchor is nil if the SKU could not be read.
-func rejectShipmentOfBundle(anchor *allocator.BucketReport) error {
-	if anchor == nil || !anchor.Policy.IsBundle {
-		return nil
-	}
-	components, _ := router.ComponentsAndMetadata(anchor)
-	return &plan.NoEffectOnBundle{SKU: string(anchor.SKU), Components: components, Subject: plan.SoldUnits}
 }

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -13,8 +12,6 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
-	"stockade/router/plan"
 )
 
 const defaultPageSize = 100
@@ -62,113 +59,6 @@ func deleteSKU(c *call, _ *struct{}) error {
 	return c.writeNoContentOrFail(err)
 }
 
-// restockSKU handles POST /v1/skus/{sku}/restock.
-func restockSKU(c *call, body *api.RestockRequest) error {
-	c.record.auditDetail = body
-	previous := c.readSKUForAudit()
-	delivery, err := c.Router.DeliveryOfRestock(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
-	if err == nil && c.query.Get("allow") != "" { // A live feed means now, so only a request with the parameter is checked.
-		err = c.Router.CheckDelivery(c.ctx, c.pathArgs[0], delivery, body, c.allowed())
-	}
-	if err != nil {
-		return err
-	}
-	result, err := c.Router.RestockDelivery(c.ctx, c.pathArgs[0], delivery, body)
-	if err == nil && result.Replayed {
-		err = c.rejectIfRestockWasUndone(delivery)
-	}
-	movement := &plan.Movement{Delta: body.Quantity, HappenedAt: body.HappenedAt}
-	result.Warning = c.describeMovement(previous, plan.Change{Movement: movement}, &result)
-	return c.finishStockChange(previous, stockEffect{restocked: body.Quantity}, result, err)
-}
-
-// finishStockChange records the values that a stock movement has changed, and responds like readBackAndWriteSKU.
-func (c *call) finishStockChange(previous *allocator.BucketReport, effect stockEffect, result router.SKUChangeResult, err error) error {
-	if err == nil && !result.Replayed {
-		c.noteStockChange(previous, effect)
-	}
-	return c.readBackAndWriteSKU(result, err)
-}
-
-// rejectIfRestockWasUndone returns an error if the request has replayed the restock of an import that was undone. The
-// replay would acknowledge units that the SKU does not have.
-func (c *call) rejectIfRestockWasUndone(delivery router.Delivery) error {
-	undone, err := c.Router.WasDeliveryUndone(c.ctx, c.pathArgs[0], delivery)
-	if !undone {
-		return err
-	}
-	return &problems.Error{
-		Code: allocator.CodeKeyReused.String(),
-		Detail: "the restock with this Idempotency-Key was undone together with an import. Nothing was changed. " +
-			"To add the units, use a new key",
-	}
-}
-
-// adjustStock handles POST /v1/skus/{sku}/adjust.
-func adjustStock(c *call, body *api.AdjustRequest) error {
-	c.record.auditDetail = body
-	previous := c.readSKUForAudit()
-	result, err := c.Router.Adjust(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
-	movement := &plan.Movement{Delta: body.Delta, HappenedAt: body.HappenedAt, AllowNegative: body.AllowNegative}
-	result.Warning = c.describeMovement(previous, plan.Change{Movement: movement}, &result)
-	return c.finishStockChange(previous, stockEffect{adjusted: body.Delta}, result, err)
-}
-
-// moveStock handles POST /v1/skus/{sku}/move.
-func moveStock(c *call, body *api.MoveRequest) error {
-	c.record.auditDetail = body
-	if err := c.authorizeSKU(body.ToSKU); err != nil {
-		return err
-	}
-	previous := c.readSKUForAudit()
-	result, err := c.Router.Move(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
-	return c.finishStockChange(previous, stockEffect{adjusted: -body.Quantity}, result, err)
-}
-
-// recordInventoryCount handles POST /v1/skus/{sku}/count.
-func recordInventoryCount(c *call, body *api.CountRequest) error {
-	c.record.auditDetail = body
-	item := api.CountItem{SKU: c.pathArgs[0], IdempotencyKey: c.idempotencyKey, CountRequest: *body}
-	previous := c.readSKUForAudit()
-	result, err := c.Router.RecordCount(c.ctx, router.CountItem{CountItem: item, OriginalCountedAt: c.decoder.UnroundedMovementTime(0)})
-	if err == nil && !result.Replayed && !c.noteStockChange(previous, stockEffect{isCount: true}) {
-		c.noteValues(nil, onHandValue(result.OnHand))
-	}
-	return c.readBackAndWriteSKU(result, err)
-}
-
-// shipSoldUnitsOfSKU handles POST /v1/skus/{sku}/ship.
-func shipSoldUnitsOfSKU(c *call, body *api.ShipSKURequest) error {
-	c.record.auditDetail = body
-	began := c.Router.LogTime()
-	previous := c.readSKUForAudit()
-	if err := rejectShipmentOfBundle(previous); err != nil {
-		return err
-	}
-	units, isPredicted := c.predictShippedUnits(body.SoldBefore)
-	result, err := c.Router.ShipSold(c.ctx, c.pathArgs[0], c.idempotencyKey, body)
-	// The shards store no key for a cutoff in the past, so only the units show that such a request is a retry.
-	hadShipped := isPredicted && units == 0 && previous != nil && previous.ShipmentsReported && body.SoldBefore.Time().Before(began)
-	c.markIfRetry(err == nil && hadShipped)
-	if units > 0 {
-		shipment := &plan.Shipment{Units: units, HappenedAt: body.HappenedAt}
-		result.Warning = c.describeMovement(previous, plan.Change{Shipment: shipment}, &result)
-	}
-	return c.finishStockChange(previous, stockEffect{shipped: units}, result, err)
-}
-
-// predictShippedUnits returns the units of the path's SKU that a shipment with the cutoff would ship, because its result
-// does not have them. It returns false if the shards do not respond in time.
-func (c *call) predictShippedUnits(cutoff api.Time) (units int64, ok bool) {
-	ctx, cancel := context.WithTimeout(c.ctx, c.Router.OptionalReadTimeout())
-	defer cancel()
-	bySKU, err := c.Router.PreviewShipments(ctx, []allocator.SKU{allocator.SKU(c.pathArgs[0])}, []allocator.Millis{allocator.Millis(cutoff)})
-	if err != nil {
-		return 0, false
-	}
-	return bySKU[0], true
-}
-
 // pauseSKU handles POST /v1/skus/{sku}/pause.
 func pauseSKU(c *call, _ *struct{}) error {
 	result, err := c.Router.Pause(c.ctx, c.pathArgs[0])
@@ -182,14 +72,6 @@ func resumeSKU(c *call, _ *struct{}) error {
 	result, err := c.Router.Resume(c.ctx, &request)
 	c.notePause(&result, result.Previous != nil && result.Previous.Policy.Paused, false)
 	return c.writeChangedSKU(&result, err)
-}
-
-// readBackAndWriteSKU is writeChangedSKU for a change whose result lacks the stock.
-func (c *call) readBackAndWriteSKU(res router.SKUChangeResult, err error) error {
-	if err == nil {
-		res.Stock = c.Router.ReadBack(c.ctx, c.pathArgs[0])
-	}
-	return c.writeChangedSKU(&res, err)
 }
 
 // writeChangedSKU responds with the state of the SKU after a change, or returns the error of the change. If the stock is unknown,

@@ -3,8 +3,8 @@ package imports
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
@@ -12,7 +12,7 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/stockfile"
 	"stockade/shard/shardrpc"
 )
 
@@ -23,7 +23,8 @@ import (
 // unnamedSKUs describes the existing SKUs that no row of the file names.
 type unnamedSKUs struct {
 	bySpelling map[string]string // Those that resemble a new SKU, by the result of foldSKU.
-	omitted    []string          // Those that a complete count would have named.
+	omitted    []string          // Those that a complete count would have named, unless they are newer.
+	hasPrefix  bool              // One of them starts with the parameter prefix.
 }
 
 // compareWithCatalog returns the existing SKUs that resemble new ones, by the result of foldSKU. It also adds the rows for the
@@ -45,7 +46,18 @@ func (im *Import) compareWithCatalog(ctx context.Context, existing map[string]*c
 	if err != nil || !im.ZeroesMissing {
 		return unnamed.bySpelling, err
 	}
-	im.omittedCount = new(len(unnamed.omitted))
+	hasPrefix := func(row *stockfile.Row) bool { return strings.HasPrefix(row.SKU, im.CountedPrefix) }
+	if !unnamed.hasPrefix && !slices.ContainsFunc(im.File.Rows, hasPrefix) {
+		return nil, &router.Invalid{Errors: []api.FieldError{{
+			Parameter: "prefix",
+			Detail:    "matches no SKU and no row of the file, so no missing SKU would be set to 0. Correct the prefix, which is case-sensitive",
+		}}}
+	}
+	for sku, current := range existing {
+		if current.levels.Available > 0 && im.ShouldCount(sku, current.HasOwnStock(), current.knownSince()) {
+			im.zeros.Stocked++
+		}
+	}
 	return unnamed.bySpelling, im.addRowsForMissingSKUs(ctx, unnamed.omitted)
 }
 
@@ -91,8 +103,9 @@ func (im *Import) readUnnamedSKUs(ctx context.Context, isNewSpelling map[string]
 				if len(isNewSpelling) > 0 && isNewSpelling[foldSKU(sku)] {
 					unnamed.bySpelling[foldSKU(sku)] = sku
 				}
+				unnamed.hasPrefix = unnamed.hasPrefix || strings.HasPrefix(sku, im.CountedPrefix)
 				hasOwnStock := !page[i].Policy.Untracked && !page[i].Policy.IsBundle
-				if im.ZeroesMissing && im.ShouldCount(sku, hasOwnStock, api.Time(page[i].Created)) {
+				if im.ZeroesMissing && im.ShouldCount(sku, hasOwnStock, 0) { // The list lacks the time of the last count.
 					unnamed.omitted = append(unnamed.omitted, sku)
 				}
 			}
@@ -112,10 +125,15 @@ func (im *Import) NamedSKUs() map[string]bool {
 }
 
 // ShouldCount reports whether a complete count would have a row for a SKU. A count knows nothing of a SKU that was created
-// after it.
+// after it, or of a quota.
 func (im *Import) ShouldCount(sku string, hasOwnStock bool, createdAt api.Time) bool {
 	isNewer := im.DefaultCountedAt != 0 && createdAt > im.DefaultCountedAt
-	return hasOwnStock && !isNewer && strings.HasPrefix(sku, im.CountedPrefix)
+	return hasOwnStock && !isNewer && strings.HasPrefix(sku, im.CountedPrefix) && !shardrpc.IsQuota(sku, im.CountedPrefix)
+}
+
+// knownSince returns the earliest time at which the SKU is known to have existed. A late file can create it with an older count.
+func (c *currentSKU) knownSince() api.Time {
+	return min(c.CreatedAt, cmp.Or(api.Time(c.Counts.TimedAt), c.CreatedAt))
 }
 
 // foldSKU returns a text that is equal for names that differ only in case, Unicode form or leading zeros.
@@ -150,10 +168,19 @@ func (im *Import) addRowsForMissingSKUs(ctx context.Context, omitted []string) e
 	if err != nil {
 		return err
 	}
+	im.omittedCount = new(0)
 	for _, sku := range omitted {
 		current := existing[sku]
-		if current == nil || current.hasAllocations {
+		if current == nil || !im.ShouldCount(sku, current.HasOwnStock(), current.knownSince()) {
 			continue
+		}
+		*im.omittedCount++
+		if current.hasAllocations {
+			continue
+		}
+		if current.levels.Available > 0 {
+			im.zeros.Stocked++
+			im.zeros.Omitted++
 		}
 		row, err := im.File.AddZeroCount(sku)
 		if err != nil {
@@ -163,19 +190,4 @@ func (im *Import) addRowsForMissingSKUs(ctx context.Context, omitted []string) e
 		im.planStep(&im.steps[len(im.steps)-1], row, current)
 	}
 	return nil
-}
-
-// keepMissingSKUsIfUnclear rejects the rows that addRowsForMissingSKUs has added, if the file has a row for an unknown SKU.
-// That row may mean one of the missing SKUs, even if it is allowed to create its own.
-func (im *Import) keepMissingSKUsIfUnclear(existing map[string]*currentSKU) {
-	unclearLine := 0
-	for i, row := range im.File.Rows {
-		switch s := &im.steps[i]; {
-		case row.IsAdded() && unclearLine != 0:
-			s.err = &problems.Error{Code: problems.InvalidRequest, Detail: fmt.Sprintf("SKU %s is not set to 0, because line %d "+
-				"names no existing SKU and could mean this one. Correct that line, or import the file again once its SKU exists", row.SKU, unclearLine)}
-		case unclearLine == 0 && row.SkipReason == "" && existing[row.SKU] == nil:
-			unclearLine = row.LineNumbers[0]
-		}
-	}
 }

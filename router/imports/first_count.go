@@ -14,7 +14,8 @@ import (
 
 // A count includes the sold units that are still in the warehouse. If a SKU has sales but no reported shipment, the
 // parameter shipped says which orders had left. The import marks those orders as shipped before it records the count.
-// It dates the shipment before the count, which would otherwise subtract the units a second time.
+// It dates the shipment before the count, which would otherwise subtract the units a second time. The parameter is
+// required until the cluster's first shipment of a single order. From then on, its default is that no order had left.
 //
 // Any other count of a SKU with committed units is a recount. Such a SKU may ship order by order, so its orders are still in
 // the warehouse unless the parameter recount_shipped says otherwise. The parameters are separate, because a nightly script
@@ -96,7 +97,7 @@ func (im *Import) previewShipments(shippedByRow map[int]int64) {
 		} else {
 			s.RecountShipment = stock
 		}
-		if stock.Shipped > 0 || s.current.isFirstCount() {
+		if stock.Shipped > 0 || s.current.isFirstCount() && s.shipment != nil {
 			s.Outcome = api.ImportChanged
 		} else {
 			s.shipment = nil
@@ -106,7 +107,7 @@ func (im *Import) previewShipments(shippedByRow map[int]int64) {
 
 // readUnitsToShip returns the units that the shipments of the steps would mark as shipped, by row.
 func (im *Import) readUnitsToShip(ctx context.Context) (map[int]int64, error) {
-	return im.readUnitsSoldBefore(ctx, func(_ *stockfile.Row, s *step) api.Time {
+	return im.readSoldUnits(ctx, im.Router.PreviewShipments, func(_ *stockfile.Row, s *step) api.Time {
 		if s.shipment == nil || s.shipment.SoldBefore == cutoffOfNoOrders {
 			return 0
 		}
@@ -114,9 +115,12 @@ func (im *Import) readUnitsToShip(ctx context.Context) (map[int]int64, error) {
 	})
 }
 
-// readUnitsSoldBefore returns the committed units that were sold before the cutoff of each valid row, by row. It omits the
-// rows whose cutoff is 0.
-func (im *Import) readUnitsSoldBefore(ctx context.Context, cutoffOf func(*stockfile.Row, *step) api.Time) (map[int]int64, error) {
+// soldUnitsReader is router.Router.PreviewShipments or router.Router.UnitsCommittedAt.
+type soldUnitsReader func(context.Context, []allocator.SKU, []allocator.Millis) ([]int64, error)
+
+// readSoldUnits returns the units that a reader finds for the cutoff of each valid row, by row. It omits the rows whose cutoff
+// is 0.
+func (im *Import) readSoldUnits(ctx context.Context, read soldUnitsReader, cutoffOf func(*stockfile.Row, *step) api.Time) (map[int]int64, error) {
 	var rows []int
 	var skus []allocator.SKU
 	var cutoffs []allocator.Millis
@@ -132,7 +136,7 @@ func (im *Import) readUnitsSoldBefore(ctx context.Context, cutoffOf func(*stockf
 	}
 	var units []int64
 	err := router.Retry(ctx, func() (err error) {
-		units, err = im.Router.PreviewShipments(ctx, skus, cutoffs)
+		units, err = read(ctx, skus, cutoffs)
 		return err
 	})
 	byRow := make(map[int]int64, len(units))
@@ -162,7 +166,7 @@ func (im *Import) sendShipments(ctx context.Context) {
 	}
 	_ = router.InParallel(maxParallelShipments, len(pending), func(i int) error {
 		s := pending[i]
-		_, s.err = im.Router.ShipSold(ctx, s.count.SKU, "", s.shipment)
+		_, s.err = im.Router.ShipSold(ctx, s.count.SKU, s.shipment)
 		if s.err == nil {
 			s.shipment = nil
 		}

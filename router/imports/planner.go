@@ -21,6 +21,9 @@ func (im *Import) change(row *stockfile.Row, s *step, similarSKUs map[string]str
 	source.IsExportTimeUnknown = row.ExportedAt == stockfile.UnknownExportTime
 	_, hasBackorderLimit := row.Policy["backorder_limit"]
 	source.SetsBackorderLimit = hasBackorderLimit && im.UpdatesPolicies
+	if row.IsAdded() {
+		source.Zeros = &im.zeros
+	}
 	c := &plan.Change{SKU: row.SKU, Row: source, Allowed: im.Allowed}
 	if s.put != nil {
 		c.Policy = &s.put.PatchSKURequest

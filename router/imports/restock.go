@@ -16,16 +16,31 @@ import (
 var repeatedDatedRestockWarning = &api.ImportWarning{
 	Code: api.ImportWarningQuantityNotApplied,
 	Detail: "This delivery was already recorded under its reference, and keeps the time that it had then. " +
-		"If that time was wrong, count the SKUs again.",
+		"If that time was wrong, undo the earlier import and import this file again, or count the SKUs again.",
+}
+
+// parseArrival returns a delivery without units, given valid values of the parameters happened_at and same_day.
+func parseArrival(happenedAt, sameDay string, zone *time.Location) plan.Movement {
+	arrival := plan.Movement{IsDelivery: true, IsNow: happenedAt == "now", SameDay: plan.SameDay(sameDay)}
+	if day, isDate := stockfile.StartOfDay(happenedAt, zone); isDate {
+		arrival.Day, arrival.HappenedAt = day, api.TimeOf(day)
+	} else {
+		arrival.HappenedAt = parseMovementTime(happenedAt)
+	}
+	return arrival
 }
 
 // deliveryOf returns the delivery in a row, without its units. The parameter happened_at dates a row without a time, and
 // completes a row that has only the parameter's date.
 func (im *Import) deliveryOf(row *stockfile.Row) plan.Movement {
-	if row.HappenedAt == 0 || plan.IsOnDay(im.DefaultHappenedAt, row.ArrivalDay) {
-		return plan.Movement{IsDelivery: true, HappenedAt: im.DefaultHappenedAt}
+	arrival, givenAt := im.DefaultArrival, im.DefaultArrival.HappenedAt
+	if arrival.IsNow {
+		givenAt = im.plannedAt
 	}
-	return plan.Movement{IsDelivery: true, HappenedAt: row.HappenedAt, Day: row.ArrivalDay}
+	if row.HappenedAt == 0 || arrival.Day.IsZero() && plan.IsOnDay(givenAt, row.ArrivalDay) {
+		return arrival
+	}
+	return plan.Movement{IsDelivery: true, HappenedAt: row.HappenedAt, Day: row.ArrivalDay, SameDay: arrival.SameDay}
 }
 
 // planRestock adds a restock of the row's quantity to its step. current is nil for a new SKU. A new SKU is created
@@ -61,19 +76,18 @@ func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) 
 // checkRepeatedRestocks finds the SKUs that were already restocked under the import's reference. It drops such a
 // restock if the quantity is the same, and rejects the row otherwise.
 func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
-	var lines []allocator.Line
+	var lines []router.DeliveryLine
 	var steps []*step
 	for i := range im.steps {
 		if s := &im.steps[i]; s.err == nil && s.restock != nil {
-			sku := allocator.SKU(im.File.Rows[i].SKU)
-			lines = append(lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(s.restock.Quantity)})
+			lines = append(lines, router.DeliveryLine{SKU: im.File.Rows[i].SKU, Reference: im.RestockReference, Quantity: s.restock.Quantity})
 			steps = append(steps, s)
 		}
 	}
 	if lines == nil {
 		return nil
 	}
-	deliveries, err := im.Router.FindDeliveries(ctx, im.RestockReference, lines)
+	deliveries, err := im.Router.FindDeliveries(ctx, lines)
 	for i := 0; i < len(steps) && err == nil; i++ {
 		steps[i].delivery = deliveries[i].Delivery
 		switch s := steps[i]; {
@@ -92,17 +106,15 @@ func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 	return err
 }
 
-// describeRestock sets the planned result of a step that restocks an existing SKU. Its warning has times in zone.
+// describeRestock sets the time and the planned result of a step that restocks an existing SKU. Its warning has times in zone.
 func (s *step) describeRestock(p *plan.Plan, zone *time.Location) {
 	s.Outcome = api.ImportChanged
 	s.After = max(0, p.After.Stock.OnHand)
-	if p.Count.IncludesMovement {
+	s.restock.HappenedAt = p.HappenedAt
+	if p.HappenedAt == 0 {
+		s.LastCountedAt = api.Time(p.Before.Counts.TimedAt)
+	}
+	if p.IsIncluded {
 		s.Warning = &api.ImportWarning{Code: api.ImportWarningIncludedInCount, Detail: p.IncludedInCountWarning(zone)}
-	}
-	if s.restock.HappenedAt == 0 {
-		s.LastCountedAt = p.Count.CountedAt
-	}
-	if p.Count.IsRecent {
-		s.RecentCountAt = p.Count.CountedAt
 	}
 }

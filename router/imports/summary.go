@@ -41,6 +41,7 @@ func (im *Import) PlanHash() string {
 			fmt.Fprintln(digest, happenedAt)
 		}
 	}
+	fmt.Fprint(digest, im.DefaultArrival.SameDay)
 	plan := hex.EncodeToString(digest.Sum(nil)[:8])
 	if im.assumedBookInventories != nil {
 		booked := sha256.Sum256(fmt.Append(nil, im.assumedBookInventories))

@@ -6,44 +6,77 @@ import (
 	"stockade/router/api"
 )
 
-// An inventory count includes every movement up to its own time. A delivery that is entered after such a count is added a
-// second time, unless its own time shows that the count includes it. The initial stock of a SKU is a count too.
+// The stock on hand is the last count plus the movements after it. This file compares the time of a movement with that count.
+// It objects only to a delivery whose time cannot decide, because a delivery that is added twice oversells.
 
 const (
-	// recentCreationAge is the age of a SKU up to which a delivery of its whole stock is taken for a duplicate.
-	recentCreationAge = 24 * time.Hour
-	// creationTolerance covers the difference between the clocks of the shards, for a delivery that follows the creation at once.
+	// recentCountAge is how long after a count an undated delivery may still be one that the count includes.
+	recentCountAge = 7 * 24 * time.Hour
+	// creationTolerance covers the difference between two clocks, for a delivery that follows the creation at once.
 	creationTolerance = 5 * time.Second
 )
 
-// objectToCountedDelivery objects to a delivery whose units the stock may already include. The plan must have its count notes.
-func (p *Plan) objectToCountedDelivery(m *Movement) {
+// SameDay says whether a delivery that has only a date arrived before or after the count of that day.
+type SameDay string
+
+// These constants are the values of the parameter same_day.
+const (
+	BeforeCount SameDay = "before"
+	AfterCount  SameDay = "after"
+)
+
+// Includes reports whether the stock on hand already includes a movement that is reported now. A zero time means now.
+func (s *State) Includes(happenedAt api.Time, isIncoming bool) bool {
+	return happenedAt != 0 && (happenedAt <= api.Time(s.Counts.TimedAt) || isIncoming && happenedAt < s.InitialStockAt)
+}
+
+// dateDelivery returns the time at which a delivery is recorded, and objects if its paperwork cannot decide whether the stock
+// includes it.
+func (p *Plan) dateDelivery(m *Movement) api.Time {
+	sku, at := p.Before, p.resolveDate(m)
+	countedAt, bookedAt := api.Time(sku.Counts.TimedAt), api.Time(sku.Counts.UntimedAt)
 	object := func(format string, at api.Time) {
-		p.Object(api.ObjectionMayBeCounted, format, p.Change.SKU, p.formatTime(at))
+		p.Object(api.ObjectionMayBeCounted, format, sku.SKU, p.formatTime(at))
 	}
-	sku, countedAt := p.Before, p.Count.CountedAt
-	switch {
-	case IsOnDay(countedAt, m.Day):
-		object("SKU %s was counted at %s, and the delivery has only that date. "+
-			"Give its time of day, so that Stockade knows whether the count includes it.", countedAt)
-	case p.Count.IncludesMovement:
-	case p.Count.MayBeUntimed:
-		object("SKU %s got a count without a time at %s, which may already include this delivery. "+
-			"If the delivery arrived before that count, do not enter it. Otherwise, give its time.", api.Time(sku.Counts.UntimedAt))
-	case p.Count.IsRecent:
+	switch lastCountAt := max(countedAt, bookedAt); {
+	case m.IsNow, sku.Includes(at, true):
+	case at == 0 && lastCountAt != 0 && isWithin(recentCountAge, lastCountAt, p.now):
 		object("SKU %s was counted at %s, and that count may already include this delivery. "+
-			"Give the time at which the delivery arrived.", countedAt)
-	case countedAt >= sku.CreatedAt, sku.ReceivedUnits <= 0: // A count has replaced the initial stock, or there was none.
-	case IsOnDay(sku.CreatedAt, m.Day):
-		object("SKU %s was created at %s, and the delivery has only that date. "+
-			"Give its time of day, so that Stockade knows whether the initial stock includes it.", sku.CreatedAt)
-	case m.HappenedAt != 0 && !isWithin(creationTolerance, m.HappenedAt, sku.CreatedAt):
+			"Give the time at which the delivery arrived.", lastCountAt)
+	case at == 0:
+	case at <= bookedAt:
+		object("SKU %s got a count without a time at %s, after this delivery arrived. "+
+			"If that count includes the delivery, do not enter it.", bookedAt)
+	case sku.UnrecordedInitialStockAt != 0 && !isWithin(creationTolerance, at, sku.UnrecordedInitialStockAt):
 		object("SKU %s was created at %s, after this delivery arrived. "+
-			"If its initial stock includes the delivery, do not enter it.", sku.CreatedAt)
-	case m.Delta == sku.ReceivedUnits && isWithin(recentCreationAge, sku.CreatedAt, p.now):
-		object("SKU %s was created at %s, and has received exactly as many units as this delivery has. "+
-			"If they are the same units, do not enter the delivery.", sku.CreatedAt)
+			"If its initial stock includes the delivery, do not enter it.", sku.UnrecordedInitialStockAt)
 	}
+	return at
+}
+
+// resolveDate returns the time of a delivery. If it has only a date, and its SKU was counted or stocked on that day, the time
+// depends on the user's answer. No override can take the place of that answer.
+func (p *Plan) resolveDate(m *Movement) api.Time {
+	sku := p.Before
+	event, eventAt := "was counted", api.Time(max(sku.Counts.TimedAt, sku.Counts.UntimedAt))
+	lastIncluded := eventAt
+	if eventAt == 0 {
+		event, eventAt = "got its initial stock", max(sku.InitialStockAt, sku.UnrecordedInitialStockAt)
+		lastIncluded = eventAt - 1
+	}
+	switch {
+	case !IsOnDay(eventAt, m.Day):
+	case m.SameDay == BeforeCount:
+		return min(m.HappenedAt, lastIncluded)
+	case m.SameDay == AfterCount:
+		return eventAt + 1
+	default:
+		question := newObjection(api.ObjectionMayBeCounted, sku.SKU, "SKU "+sku.SKU+" "+event+" at "+p.formatTime(eventAt)+
+			", and the delivery has only that date. Say whether it arrived before or after that time.")
+		question.Hint = api.NewHint("same_day", string(BeforeCount), string(AfterCount))
+		p.Objections = append(p.Objections, question)
+	}
+	return m.HappenedAt
 }
 
 // IsOnDay reports whether a time has the date of day, in the time zone of day. It returns false if either is zero.

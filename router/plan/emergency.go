@@ -49,7 +49,7 @@ func (c *Change) IsEmergency(now api.Time) bool {
 	case c.Paused != nil:
 		return *c.Paused
 	case c.Movement != nil:
-		return c.Movement.Delta < 0
+		return c.Movement.Delta < 0 && !c.Movement.IsMove
 	case c.Rules != nil:
 		return setsOnlySchedule(c.Rules) && (endsSale(c.Rules, now) || setsFutureStart(c.Rules, now))
 	}

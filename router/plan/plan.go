@@ -23,7 +23,7 @@ type Change struct {
 	Paused        *bool
 	EndsStop      bool // The change ends a stop of all sales.
 	Delete        bool
-	Clears        BundleSubject // The change resets BuyerLimits or clears Waitlists.
+	Clears        BundleSubject // The change resets BuyerLimits, clears Waitlists or ships the SoldUnits of exactly this SKU.
 
 	Row     *Row // It is nil unless the change comes from a stock file.
 	IsUndo  bool
@@ -41,16 +41,20 @@ type Count struct {
 	OnHand int64 // The stock that the count leaves after the later movements, which only the anchor shard knows.
 }
 
-// Movement is a restock or an adjustment.
+// Movement is a restock, an adjustment, or one side of a move.
 type Movement struct {
 	Delta         int64
 	HappenedAt    api.Time // Zero means now.
 	AllowNegative bool     // A loss may cause a shortfall.
+	IsMove        bool
 
-	// IsDelivery means that the movement is a restock whose paperwork may be late, unlike that of a live feed.
+	// IsDelivery means that the movement is a restock whose paperwork may be late, unlike that of a live feed. The remaining
+	// fields apply only to such a restock.
 	IsDelivery bool
+	IsNow      bool // HappenedAt is zero because the user has said "now".
 	// Day is HappenedAt in the paperwork's time zone, if the delivery has only a date. Otherwise, it is zero.
-	Day time.Time
+	Day     time.Time
+	SameDay SameDay // It is empty if the user has not answered.
 }
 
 // Facts are the inputs of a plan besides the SKU and the change.
@@ -82,7 +86,8 @@ type Plan struct {
 	WantsStock      bool
 	WantsComponents bool
 
-	now api.Time
+	now   api.Time
+	ships bool // The shipment of the change may find committed units.
 }
 
 // Rejection is a reason why a change cannot be applied. It has a code, field errors or a bundle.
@@ -104,7 +109,9 @@ type Notes struct {
 	DiscardedUnits       int64   // The sold units that a deletion discards.
 	ReopenedPreorders    int64   // The delivered units that the backorder limit has already offered for sale.
 	FollowsSoldOutDraw   bool    // A delivery goes on sale at once, although the earlier units were sold in a draw.
-	Count                CountNotes
+
+	HappenedAt api.Time // The time at which a movement or a shipment is recorded. Zero means now.
+	IsIncluded bool     // The stock on hand does not change, because it already includes that movement or shipment.
 }
 
 // For returns the plan of a change. before is nil if the change creates the SKU.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"stockade/internal/wording"
 	"stockade/router/api"
 	"stockade/router/policy"
 	"stockade/router/warnings"
@@ -21,7 +22,18 @@ type Row struct {
 	IsExportTimeUnknown bool
 	// SetsBackorderLimit reports that the import applies the row's backorder limit, even if the SKU already has that limit.
 	SetsBackorderLimit bool
+	// Zeros is nil unless the import has added the row for a SKU that its count omits.
+	Zeros *Zeros
 }
+
+// Zeros describes the SKUs that a count covers, as far as they have available units.
+type Zeros struct {
+	Stocked int64
+	Omitted int64 // The part of Stocked that the count would set to 0.
+}
+
+// maxUnquestionedZeros is the number of SKUs that may sell out between two counts of any catalog.
+const maxUnquestionedZeros = 100
 
 // IsOutdated reports whether a SKU was updated after its row was exported. A difference between the two may then be that
 // update, instead of an edit of the row.
@@ -30,7 +42,7 @@ func (r *Row) IsOutdated(sku *State) bool { return r.ExportedAt != 0 && sku.Upda
 // maxQuotedPatchBytes limits the part of a policy change that an objection quotes, because metadata can be large.
 const maxQuotedPatchBytes = 200
 
-// objectToRow objects to a row that probably means an existing SKU, or that could revert a later update.
+// objectToRow objects to a row that probably means an existing SKU, comes from an incomplete count, or could revert a later update.
 func (p *Plan) objectToRow(row *Row) {
 	sku := p.Change.SKU
 	if p.Before == nil && row.SimilarSKU != "" {
@@ -40,6 +52,11 @@ func (p *Plan) objectToRow(row *Row) {
 	if p.Before == nil && row.IsCount {
 		p.Object(api.ObjectionCountCreatesSKU, "SKU %s does not exist, so the count would create it and put its units on sale. "+
 			"If its name is mistyped, correct it.", sku)
+	}
+	if z := row.Zeros; z != nil && z.Omitted > maxUnquestionedZeros && 2*z.Omitted > z.Stocked {
+		p.Object(api.ObjectionEmptiesCatalog, "The file omits %s of the %s SKUs that have available units, and would set them to 0. "+
+			"If it is incomplete, import the whole file. If it covers only one store, give that store's prefix.",
+			wording.Thousands(z.Omitted), wording.Thousands(z.Stocked))
 	}
 	if p.Before != nil && p.Change.Policy != nil && row.IsOutdated(p.Before) {
 		order := "after its row was exported"

@@ -16,9 +16,11 @@ type State struct {
 	CreatedAt   api.Time
 	UpdatedAt   api.Time
 	Counts      allocator.CountState
-	// ReceivedUnits is the total of the initial stock and all restocks. It is 0 if adjustments have removed as many units,
-	// as the undo of a restock does.
-	ReceivedUnits int64
+	// InitialStockAt is the time of the creation, while the initial stock includes all earlier deliveries. Otherwise, it is zero.
+	InitialStockAt api.Time
+	// UnrecordedInitialStockAt takes the place of InitialStockAt until the upgrade to format 13 is finalized. The ledger then
+	// adds an earlier delivery to the initial stock.
+	UnrecordedInitialStockAt api.Time
 
 	Paused       bool
 	PausedSince  api.Time // The time since which a paused SKU has sold nothing. It is ignored unless Paused is set.

@@ -17,7 +17,9 @@ func (p *Plan) ship(s *Shipment) {
 		return
 	}
 	if p.Change.Count == nil { // The count of the same change includes the shipment.
-		p.Count = countNotes(s.HappenedAt, p.After.Counts, p.now)
+		p.ships = true
+		p.HappenedAt = s.HappenedAt
+		p.IsIncluded = p.After.Includes(s.HappenedAt, false)
 	}
 	if stock == nil {
 		p.WantsStock = true
@@ -25,7 +27,7 @@ func (p *Plan) ship(s *Shipment) {
 	}
 	units := min(s.Units, stock.Committed) // Buyers may have paid since the stock was read.
 	stock.Committed -= units
-	if !p.Count.IncludesMovement {
+	if !p.IsIncluded {
 		stock.OnHand -= units
 	}
 }
@@ -44,22 +46,23 @@ func (p *Plan) count(c *Count) {
 	}
 }
 
-// move adds or removes units, unless the last count has already included them.
+// move adds or removes units, unless the stock already includes them.
 func (p *Plan) move(m *Movement) {
 	if p.rejectIfNoOwnStock() {
 		return
 	}
-	p.Count = countNotes(m.HappenedAt, p.After.Counts, p.now)
+	p.HappenedAt = m.HappenedAt
 	if m.IsDelivery {
-		p.objectToCountedDelivery(m)
+		p.HappenedAt = p.dateDelivery(m)
 	}
-	if m.IsDelivery && !p.Count.IncludesMovement {
+	p.IsIncluded = p.After.Includes(p.HappenedAt, m.Delta > 0)
+	if m.IsDelivery && !p.IsIncluded {
 		p.noteDelivery(m.Delta)
 	}
 	switch stock := p.After.Stock; {
 	case stock == nil:
 		p.WantsStock = true
-	case p.Count.IncludesMovement:
+	case p.IsIncluded:
 	case p.rejectIfAboveLimit(m.Delta):
 	case m.AllowNegative || !p.rejectIfUnavailable(Rejection{Requested: -m.Delta}):
 		stock.OnHand += m.Delta

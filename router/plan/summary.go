@@ -61,15 +61,12 @@ func (s *Summary) Add(p *Plan) {
 }
 
 func (s *Summary) addCountNotes(p *Plan) {
-	sku, notes := p.Change.SKU, &p.Count
-	s.stock.LastCount = LaterCount(s.stock.LastCount, sku, notes.CountedAt)
-	if notes.IsRecent {
-		s.stock.RecentCounts = WithRecentCount(s.stock.RecentCounts, sku, notes.CountedAt)
+	if p.Change.Movement == nil && !p.ships {
+		return
 	}
-	if notes.MayBeUntimed {
-		s.stock.UntimedCounts++
-	}
-	if !notes.IncludesMovement {
+	sku := p.Change.SKU
+	s.stock.LastCount = LaterCount(s.stock.LastCount, sku, api.Time(p.Before.Counts.TimedAt))
+	if !p.IsIncluded {
 		return
 	}
 	s.stock.IncludedInCount++
@@ -78,16 +75,23 @@ func (s *Summary) addCountNotes(p *Plan) {
 	}
 }
 
-// IncludedInCountWarning returns the warning for a movement or a shipment that the SKU's last count already includes, or "".
-func (p *Plan) IncludedInCountWarning(zone *time.Location) string {
-	switch c := p.Change; {
-	case !p.Count.IncludesMovement:
-		return ""
-	case c.Movement != nil:
-		return warnings.IncludedInCount(c.Movement.HappenedAt, p.Count.CountedAt, zone)
-	default:
-		return warnings.IncludedInCount(c.Shipment.HappenedAt, p.Count.CountedAt, zone)
+// LaterCount returns the later of two counts. last may be nil, and countedAt may be zero.
+func LaterCount(last *api.LastCount, sku string, countedAt api.Time) *api.LastCount {
+	if countedAt == 0 || last != nil && last.CountedAt >= countedAt {
+		return last
 	}
+	return &api.LastCount{SKU: sku, CountedAt: countedAt}
+}
+
+// IncludedInCountWarning returns the warning for a movement or a shipment that the stock already includes, or "".
+func (p *Plan) IncludedInCountWarning(zone *time.Location) string {
+	switch {
+	case !p.IsIncluded:
+		return ""
+	case p.Before.InitialStockAt != 0:
+		return warnings.IncludedInInitialStock(p.HappenedAt, p.Before.InitialStockAt, zone)
+	}
+	return warnings.IncludedInCount(p.HappenedAt, api.Time(p.Before.Counts.TimedAt), zone)
 }
 
 // AddObjections adds objections, and merges those that have the same code.
@@ -149,7 +153,5 @@ func (s *Summary) AddTo(result *api.BulkResult) {
 	result.UnshippedUnits = s.stock.UnshippedUnits
 	result.WaitlistEntries = s.stock.WaitlistEntries
 	result.LastCount = s.stock.LastCount
-	result.RecentCounts = s.stock.RecentCounts
 	result.IncludedInCount = s.stock.IncludedInCount
-	result.UntimedCounts = s.stock.UntimedCounts
 }

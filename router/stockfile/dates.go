@@ -125,21 +125,27 @@ func toMovementTime(value, cell string) (at api.Time, problem *cellProblem) {
 // of its day. A count of that day that is entered later then includes the restock, which may hide units but never adds
 // them twice.
 func (t *table) setArrival(r *Row, value, cell string) (problem *cellProblem) {
-	day, err := time.ParseInLocation(time.DateOnly, value, cmp.Or(t.timeZone, time.UTC))
-	if err != nil {
+	day, isDate := StartOfDay(value, cmp.Or(t.timeZone, time.UTC))
+	if !isDate {
 		r.HappenedAt, problem = toMovementTime(value, cell)
 		if problem == nil {
 			t.markMidnightAsDate(r, value, cell)
 		}
 		return problem
 	}
-	if day.Format(time.DateOnly) != value { // Daylight saving time skips this midnight.
-		day = day.Add(time.Hour)
-	}
 	r.ArrivalDay = day
 	start := api.TimeOf(day).String()
 	r.HappenedAt, problem = toMovementTime(start, start)
 	return problem
+}
+
+// StartOfDay returns the first instant of a date such as 2026-11-27. It returns false for any other text.
+func StartOfDay(date string, zone *time.Location) (time.Time, bool) {
+	day, err := time.ParseInLocation(time.DateOnly, date, zone)
+	if err == nil && day.Format(time.DateOnly) != date { // Daylight saving time skips this midnight.
+		day = day.Add(time.Hour)
+	}
+	return day, err == nil
 }
 
 // markMidnightAsDate sets the ArrivalDay of a row whose cell has the time 00:00:00. value is the result of parseTime.

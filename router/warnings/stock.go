@@ -19,19 +19,29 @@ func IncludedInCount(happenedAt, countedAt api.Time, zone *time.Location) string
 	if happenedAt == 0 || happenedAt > countedAt {
 		return ""
 	}
-	const layout = "The stock on hand does not change, because the count of %s already includes this movement of %s. %s"
-	// Entering the movement again would return or cancel further units of an order.
-	advice := "If the movement came after the count, correct its time, or adjust the stock by its units if it is already recorded."
-	moved, counted := happenedAt.Time().In(zone), countedAt.Time().In(zone)
+	return includedIn("count", happenedAt, countedAt, zone)
+}
+
+// IncludedInInitialStock returns the warning for incoming units that arrived before their SKU was created with stock.
+func IncludedInInitialStock(happenedAt, createdAt api.Time, zone *time.Location) string {
+	return includedIn("initial stock", happenedAt, createdAt, zone)
+}
+
+func includedIn(source string, happenedAt, sourceAt api.Time, zone *time.Location) string {
+	moved := happenedAt.Time().In(zone)
 	movedText := FormatTime(happenedAt, zone)
+	advice := ""
 	switch {
 	case moved.Format(time.TimeOnly) != "00:00:00":
-	case moved.Format(time.DateOnly) == counted.Format(time.DateOnly):
-		advice = "Midnight may stand for a missing time of day. " + advice
+	case moved.Format(time.DateOnly) == sourceAt.Time().In(zone).Format(time.DateOnly):
+		advice = "Midnight may stand for a missing time of day. "
 	default: // The movement probably has only a date, and its time of day cannot matter.
 		movedText = moved.Format(time.DateOnly)
 	}
-	return fmt.Sprintf(layout, FormatTime(countedAt, zone), movedText, advice)
+	// Entering the movement again would return or cancel further units of an order.
+	advice += "If the movement came after the " + source + ", correct its time, or adjust the stock by its units if it is already recorded."
+	return fmt.Sprintf("The stock on hand does not change, because the %s of %s already includes this movement of %s. %s",
+		source, FormatTime(sourceAt, zone), movedText, advice)
 }
 
 // WaitlistServedFirst returns the sentence about the waitlist entries that get the units of a restock. It counts entries,

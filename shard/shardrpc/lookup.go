@@ -49,6 +49,18 @@ func (d *Dispatcher) PreviewShipments(
 	return response.UnitsSoldBefore, err
 }
 
+// ReadCommittedAt returns the units of each SKU that were committed in one shard at the SKU's time. The result is too low if
+// the shard has not logged the departure of some units.
+func (d *Dispatcher) ReadCommittedAt(
+	ctx context.Context, shard allocator.ShardID, skus []allocator.SKU, times []allocator.Millis,
+) ([]allocator.Quantity, error) {
+	response, err := d.lookupSKUs(ctx, SKULookupRequest{Shard: shard, SKUs: skus, ShipmentCutoffs: times})
+	for i := range min(len(response.UnitsSoldBefore), len(response.UnitsDeparted)) {
+		response.UnitsSoldBefore[i] += response.UnitsDeparted[i]
+	}
+	return response.UnitsSoldBefore, err
+}
+
 // ReadFingerprints returns the fingerprint of the request that was applied under each idempotency key, or 0 if the
 // key is unused. keys has one element per SKU.
 func (d *Dispatcher) ReadFingerprints(

@@ -90,7 +90,7 @@ type SKUFilter struct {
 
 	// Spellings omits most SKUs that resemble none of some names. The caller must compare the names of the rows.
 	Spellings SpellingSet `json:"Resembles,omitempty"`
-	// StockedAt selects the SKUs that had been created at this time, and are neither bundles nor untracked.
+	// StockedAt selects the SKUs that had been created at this time, and are neither bundles, quotas nor untracked.
 	StockedAt allocator.Millis `json:"StockedAt,omitzero"`
 }
 
@@ -131,6 +131,13 @@ func (f *SKUFilter) MatchesStockedAt(created allocator.Millis, p *allocator.Poli
 	return f.StockedAt == 0 || created <= f.StockedAt && !p.IsBundle && !p.Untracked
 }
 
+// IsQuota reports whether a name marks a SKU whose units are on no shelf, such as quota:welcome or berlin:quota:welcome. prefix is
+// the start of the names that a count covers, or empty.
+func IsQuota(sku, prefix string) bool {
+	const mark = "quota:"
+	return strings.HasPrefix(sku, mark) || strings.Contains(sku, ":"+mark) || strings.HasPrefix(strings.TrimPrefix(sku, prefix), mark)
+}
+
 // containsFold reports whether text contains word, ignoring case. The word must be in lower case and not empty.
 // ASCII text, the common case, is searched without an allocation.
 func containsFold(text, word string) bool {
@@ -164,7 +171,7 @@ func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a L
 		if !r.Filter.Matches(s.SKU(), s.Policy(), s.IsLowInStock(), usesShortfall && s.HasShortfall(), name) {
 			continue
 		}
-		if !r.Filter.MatchesStockedAt(s.Created(), s.Policy()) {
+		if !r.Filter.MatchesStockedAt(s.Created(), s.Policy()) || r.Filter.StockedAt != 0 && IsQuota(string(s.SKU()), r.Prefix) {
 			continue
 		}
 		if r.CountOnly || r.CountsDecided && (isDecided || !usesSoldOut) {

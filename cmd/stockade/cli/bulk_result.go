@@ -83,10 +83,6 @@ func ShowEffectOfCounts(w io.Writer, r *api.BulkResult, happenedAt api.Time) {
 		fmt.Fprintf(w, "The stock on hand of %s does not change, because a count after --happened-at already includes these units.\n",
 			wording.Count(r.IncludedInCount, "SKU"))
 	}
-	if r.UntimedCounts > 0 {
-		fmt.Fprintf(w, "Warning: The last count of %s had no time. If the movement came before that count, the stock changes twice, so count again.\n",
-			wording.Count(r.UntimedCounts, "SKU"))
-	}
 }
 
 // ShowWaitlistEntries prints how many waitlist entries get the units of a restock first, if there are any.

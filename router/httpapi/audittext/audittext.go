@@ -17,6 +17,7 @@ var operationNames = map[string]string{
 	"advance_clock":      "Advance the test clock",
 	"advance_time":       "Advance shard time",
 	"count":              "Inventory count",
+	"movements_batch":    "Stock movements",
 	"counts_batch":       "Inventory count",
 	"delete_sku":         "Deletion",
 	"handoff_shard":      "Leadership transfer",

@@ -2,6 +2,7 @@ package input
 
 import (
 	"strings"
+	"time"
 
 	"stockade/router/api"
 )
@@ -13,7 +14,11 @@ const (
 
 // These are the constraints of the parameters whose times become part of a command.
 var (
-	storedTimeConstraint     = constraint{isValid: isStoredTime, errorDetail: invalidStoredTimeDetail}
+	storedTimeConstraint = constraint{isValid: isStoredTime, errorDetail: invalidStoredTimeDetail}
+	arrivalConstraint    = constraint{
+		isValid:     isArrival,
+		errorDetail: "must be now, a date such as 2026-11-27, or an RFC 3339 timestamp after 1970, such as 2026-11-27T18:00:00.000Z",
+	}
 	shipmentCutoffConstraint = constraint{
 		isValid:     isShipmentCutoff,
 		errorDetail: "must be none, all, or a time after 1970, such as 2026-11-27T14:00:00+01:00",
@@ -32,6 +37,11 @@ func parseStoredTime(text []byte) (at api.Time, ok bool) {
 func isStoredTime(s string) bool {
 	_, ok := parseStoredTime([]byte(s))
 	return ok
+}
+
+func isArrival(s string) bool {
+	day, err := time.Parse(time.DateOnly, s)
+	return isNow(s) || err == nil && day.Year() > 1970 || isStoredTime(s)
 }
 
 func isShipmentCutoff(s string) bool { return s == "none" || s == "all" || isStoredTime(s) }

@@ -31,12 +31,17 @@ var objectionDefinitions = []definition{
 	defineObjection(api.ObjectionMissingOrders, "Orders may be missing",
 		"The cluster was restored from a backup, and no re-entry has found the later changes without a gap. The units of the missing orders could sell twice. Only the admin role can override this objection.",
 		"Run stockade reenter with the backup and all sources of later changes."),
-	defineObjection(api.ObjectionMayBeCounted, "Delivery may already be counted",
-		"An inventory count or the initial stock of the SKU may already include the delivery. Its units would then be on sale twice.",
-		"Give the time at which the delivery arrived. If the detail says that a time cannot settle the question, leave out a delivery that the stock includes."),
+	{Explanation: api.Explanation{
+		Code: api.ObjectionMayBeCounted, Status: http.StatusConflict, Title: "Delivery may already be counted",
+		What: "The time of a delivery does not show whether the stock already includes it. The delivery has only the date of the last count or of the initial stock, has no time within seven days of a count, or precedes a count that had booked instead of a time.",
+		Do:   "For a date, set same_day to before or after. For a missing time, give the time, or allow this code to mean now. After a count with booked, leave out a delivery that the count includes, and allow this code for any other.",
+	}},
 	defineObjection(api.ObjectionCountCreatesSKU, "Count names an unknown SKU",
 		"A row of an imported count names a SKU that does not exist. If the name is mistyped, the row would put a second stock on sale, and the real SKU would not be counted.",
 		"Correct the name, which is case-sensitive."),
+	defineObjection(api.ObjectionEmptiesCatalog, "Count omits most of the catalog",
+		"A count with missing=zero would empty over 100 SKUs, and over half of those that it covers and that have available units. The file may be incomplete, or cover only one store. Its own rows are still applied.",
+		"Import the whole file, or set prefix to the start of the names that the file covers."),
 	defineObjection(api.ObjectionSimilarSKU, "New SKU resembles an existing one",
 		"A row would create a SKU whose name differs from that of an existing SKU only in case or in leading zeros. Spreadsheets and ERPs often change names in this way.",
 		"Spell the name like that of the existing SKU. In a spreadsheet, format the column as text."),
@@ -48,7 +53,7 @@ var objectionDefinitions = []definition{
 		"Send the token's prefix with the other settings."),
 }
 
-// overrideAdvice ends the advice of every objection.
+// overrideAdvice ends the advice of an objection that needs no answer.
 const overrideAdvice = " If the change is intended, repeat it with this code in the query parameter allow, or in the flag --allow."
 
 // defineObjection returns the definition of an objection. Its advice ends with the override.
@@ -62,16 +67,24 @@ func defineObjection(code, title, what, do string) definition {
 // ForObjections returns the problem for all objections of a request. It has the code of the first one.
 func ForObjections(objections []api.Objection) *api.Problem {
 	var codes, details []string
+	var options []api.HintOption
 	for _, objection := range objections {
-		codes = append(codes, objection.Code)
 		details = append(details, objection.Detail)
+		if objection.Hint != nil {
+			options = append(options, objection.Hint.Options...)
+		} else {
+			codes = append(codes, objection.Code)
+		}
 	}
-	allow := strings.Join(codes, ",")
-	p := New(codes[0], strings.Join(details, " ")+" If the change is intended, allow "+allow+".")
-	p.Objections = objections
-	p.Hint = api.NewHint("allow", allow)
 	if slices.Contains(codes, api.ObjectionMayBeCounted) { // A time is the safe way to continue, so it comes first.
-		p.Hint.Options = slices.Insert(p.Hint.Options, 0, api.HintOption{Name: "happened_at", Value: "TIME"})
+		options = append(options, api.HintOption{Name: "happened_at", Value: "TIME"})
 	}
+	if allow := strings.Join(codes, ","); allow != "" {
+		details = append(details, "If the change is intended, allow "+allow+".")
+		options = append(options, api.HintOption{Name: "allow", Value: allow})
+	}
+	p := New(objections[0].Code, strings.Join(details, " "))
+	p.Objections = objections
+	p.Hint = &api.Hint{Options: options}
 	return p
 }

@@ -301,7 +301,7 @@ var nonRejectionDefinitions = []definition{
 	{Explanation: api.Explanation{
 		Code: NotReady, Status: http.StatusServiceUnavailable,
 		Title: "Node not ready",
-		What:  "This code has three causes. Usually, the node is not ready to serve requests. If you requested /readyz with strict=1 or cluster=1, at least one node, shard or replica is unhealthy. If you requested /readyz with the X-Exclude-Fallback header, the node may be a healthy fallback node.",
+		What:  "This code has four causes. Usually, the node is not ready to serve requests. During an upgrade, a move with happened_at and a new SKU with counted_at must wait for the finalization. If you requested /readyz with strict=1 or cluster=1, at least one node, shard or replica is unhealthy. If you requested /readyz with the X-Exclude-Fallback header, the node may be a healthy fallback node.",
 		Retry: "Yes, after a short wait.",
 		Do:    "Wait, and send requests to other nodes in the meantime. If the error persists, check /readyz?verbose=1, which shows what is missing and since when. If the check of the cluster fails, do not stop another node, and run stockade doctor.",
 	}},

@@ -78,7 +78,7 @@ func showImportSummary(w io.Writer, s *api.ImportSummary, im *imports.Import) {
 		}
 	}
 	showImportWarnings(w, s.Warnings)
-	if s.LastCount != nil && s.RecentCounts == nil { // A recent count has an objection instead.
+	if s.LastCount != nil && s.Refused == 0 { // A recent count has an objection instead.
 		fmt.Fprintf(w, "\n%s\n", cli.DescribeLastCount(s.LastCount))
 	}
 	fmt.Fprintln(w)
