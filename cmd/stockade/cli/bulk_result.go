@@ -80,7 +80,7 @@ func ShowEffectOfCounts(w io.Writer, r *api.BulkResult, happenedAt api.Time) {
 		fmt.Fprintln(w, DescribeLastCount(r.LastCount))
 	}
 	if r.IncludedInCount > 1 || r.IncludedInCount == 1 && r.Warning == "" { // The warning describes only one SKU.
-		fmt.Fprintf(w, "The stock on hand of %s does not change, because a count after --happened-at already includes these units.\n",
+		fmt.Fprintf(w, "The stock on hand of %s does not change, because a later count or the initial stock already includes these units.\n",
 			wording.Count(r.IncludedInCount, "SKU"))
 	}
 }

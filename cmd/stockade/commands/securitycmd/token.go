@@ -41,8 +41,8 @@ Each token has one role:
   - monitor: can read metrics and show a wallboard, but sees no buyer or order.
   - read: can read everything.
   - sell: can also create and manage reservations.
-  - stock: can also record inventory counts, move stock between SKUs, and mark a
-    SKU's sold units as shipped.
+  - stock: can also record inventory counts, restocks and adjustments, move stock
+    between SKUs, and mark a SKU's sold units as shipped.
   - staff: can also create, change, import and delete SKUs, help buyers, and
     stop and resume all sales.
   - admin: can also manage nodes, cluster settings, tokens and backups.

@@ -78,7 +78,8 @@ func showImportSummary(w io.Writer, s *api.ImportSummary, im *imports.Import) {
 		}
 	}
 	showImportWarnings(w, s.Warnings)
-	if s.LastCount != nil && s.Refused == 0 { // A recent count has an objection instead.
+	mayBeCounted := func(r api.ImportReason) bool { return r.Code == api.ObjectionMayBeCounted }
+	if s.LastCount != nil && !slices.ContainsFunc(s.Reasons, mayBeCounted) { // The objection already asks for the time.
 		fmt.Fprintf(w, "\n%s\n", cli.DescribeLastCount(s.LastCount))
 	}
 	fmt.Fprintln(w)

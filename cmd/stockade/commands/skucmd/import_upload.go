@@ -151,7 +151,9 @@ func (im *importer) timeOfAttempt() api.Time {
 }
 
 // countsNow reports whether the node dates the counts of a request at its arrival.
-func (im *importer) countsNow() bool { return im.NoMovementsSinceCount && im.DefaultCountedAt == 0 }
+func (im *importer) countsNow() bool {
+	return im.RecordsInventoryCounts && im.NoMovementsSinceCount && im.DefaultCountedAt == 0
+}
 
 // upload imports a whole file with one request.
 func (im *importer) upload(content []byte) (*api.ImportSummary, error) {

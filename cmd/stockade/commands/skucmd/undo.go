@@ -35,7 +35,8 @@ An undo does not override later activity:
 
   - A policy change is not undone if one of the same settings was changed again.
   - A pause or resume is not undone if the SKU was paused or resumed again.
-  - A stock change is not undone if the SKU was counted afterward.
+  - A stock change is not undone if the SKU was counted afterward, unless it was
+    a delivery or a --delta with a time. The stock then stays as counted.
   - Reservations and sales are never removed.
   - A SKU that was deleted and created again is not changed.
 
