@@ -26,8 +26,8 @@ export interface Action {
   revision?: number
   /**
    * The idempotency key of this action. Required for `change`, `exchange` and `cancel_shipment`, and for `ship` and
-   * `return` with `lines`. Optional for other returns and shipments. Not allowed for `confirm`, `cancel` and `extend`,
-   * which are idempotent without a key.
+   * `return` with `lines`. Other returns and shipments need a key only if they could repeat an earlier one. Not allowed
+   * for `confirm`, `cancel` and `extend`, which are idempotent without a key.
    */
   idempotency_key?: string
   /** For `return`, whether the units had shipped. */
@@ -300,20 +300,10 @@ export interface BulkResult {
   /** The stock that `sold_before` would leave. Present only in a dry run, if any of the SKUs has committed units. */
   shipments?: ShipmentReport
   /**
-   * Present if a `delta` or a `sold_before` without `happened_at` affects SKUs that were counted in the last seven
-   * days. Absent in a retry.
-   */
-  recent_counts?: RecentCounts
-  /**
-   * The number of SKUs whose stock on hand does not change, because they were counted at or after `happened_at`. Absent
-   * in a retry.
+   * The number of SKUs whose stock on hand does not change, because their last count or their initial stock includes
+   * the movement. Absent in a retry.
    */
   included_in_count?: number
-  /**
-   * The number of SKUs whose stock may change twice, because the movement may have come before a count that had
-   * `booked` instead of a time. Absent in a retry.
-   */
-  untimed_counts?: number
   /**
    * Describes an effect of the change or the undo that you should know about. For example, it admits waiting buyers.
    */
@@ -771,6 +761,45 @@ export interface Line {
   quantity: number
 }
 
+/** One stock movement in a batch. The value of `op` determines which other fields are allowed. */
+export interface Movement {
+  /** The kind of the movement. */
+  op: 'restock' | 'adjust' | 'move'
+  /** The SKU whose stock has changed. For a move, it is the source SKU. */
+  sku: string
+  /**
+   * The idempotency key of this movement, such as the number of its receipt. Keys are scoped to the SKU and the `op`.
+   */
+  idempotency_key?: string
+  /** When the stock actually changed. */
+  happened_at: string
+  /** The number of units. Required for `restock` and `move`. */
+  quantity?: number
+  /** Your reference for a `restock`, up to 255 bytes. */
+  reference?: string
+  /** The number of units to add, or a negative number to remove units. Required for `adjust`. */
+  delta?: number
+  /** Why the stock is adjusted, up to 255 bytes. Required for `adjust`. */
+  reason?: string
+  /** The SKU that receives the units. Required for `move`. */
+  to_sku?: string
+}
+
+/** The result of one stock movement in a batch. */
+export interface MovementResult {
+  /** The HTTP status that the item would have received as a single request. */
+  status: number
+  /** Whether the item had already been applied, so that this result is a replay. */
+  replayed?: boolean
+  /**
+   * Says that the stock on hand has not changed, because it already included the movement. The text can change between
+   * releases.
+   */
+  warning?: string
+  /** The error. Present on failure. */
+  problem?: Problem
+}
+
 /** An entry in the audit log. */
 export interface Note {
   /** When the change was requested. */
@@ -831,7 +860,7 @@ export interface Notes {
 
 /**
  * A reason why Stockade rejects a change that is valid, but probably harmful. To make the change anyway, send `code` in
- * the parameter `allow`.
+ * the parameter `allow`, unless the objection has a `hint`.
  */
 export interface Objection {
   /** The code of the objection. */
@@ -842,6 +871,11 @@ export interface Objection {
   count?: number
   /** The first 10 of those SKUs. */
   skus?: string[]
+  /**
+   * The parameter that answers the objection, such as `same_day`. Present only if `allow` cannot override the
+   * objection.
+   */
+  hint?: Hint
 }
 
 /** A time range. */
@@ -850,6 +884,72 @@ export interface Period {
   since: string
   /** The end of the period. */
   until: string
+}
+
+/**
+ * An error response in the problem details format of RFC 9457. The optional fields are present only if they apply to
+ * the error.
+ */
+export interface Problem {
+  /** A relative URL of the page that explains the error code. */
+  type: string
+  /** A short, human-readable summary of the error code. */
+  title: string
+  /** The HTTP status code. */
+  status: number
+  /** A human-readable explanation of this error and what to do about it. The text can change between releases. */
+  detail: string
+  /** The machine-readable error code. Use this field to handle errors in your code. */
+  code: ProblemCode
+  /**
+   * Whether you should automatically retry the same request with the same idempotency key. It is `false` for a definite
+   * rejection such as `insufficient-stock`, even though a later request can succeed.
+   */
+  retryable: boolean
+  /** What the error means for the order. Only `rejected` is a decision about the order. */
+  kind?: 'rejected' | 'temporary' | 'unknown' | 'invalid'
+  /** The SKU that caused the error. */
+  sku?: string
+  /** The requested number of units. For `ttl-limit-exceeded`, the requested number of seconds. */
+  requested?: number
+  /** The number of units that the request could have used. */
+  available?: number
+  /** The limit that was exceeded, in units. For `ttl-limit-exceeded`, the limit is in seconds. */
+  limit?: number
+  /** For `sale-not-open`, the buyer's turn in the SKU's draw. Present only if that turn has not come. */
+  opens_at?: string
+  /** The number of the shard that was unavailable or did not respond in time. */
+  shard?: number
+  /** When the shard became unavailable. */
+  since?: string
+  /**
+   * The reservation that the error refers to. For `idempotency-key-reused`, this is the reservation that the key
+   * originally created.
+   */
+  reservation?: Reservation
+  /**
+   * The invalid fields, headers and parameters. For `idempotency-key-reused`, the fields that differ from the original
+   * reservation request.
+   */
+  errors?: FieldError[]
+  /**
+   * For `insufficient-stock`, every SKU in the cart that has too few units. For a line with `any_of`, all alternatives
+   * are listed. The list has at most 2,000 entries.
+   */
+  shortages?: Shortage[]
+  /** The readiness of each shard. Present only for `GET /readyz?verbose=1`. */
+  shards?: ShardReadiness[]
+  /** For a rejected stock file, how Stockade interpreted the file. */
+  reading?: ImportReading
+  /** The request options that can resolve the error. */
+  hint?: Hint
+  /** All objections to the request, if `code` is that of an objection. */
+  objections?: Objection[]
+  /**
+   * For `events-compacted`, the cursor to pass as `after`. The stream then skips the gap, sends all events that are
+   * still retained, and then sends a snapshot of the current state.
+   */
+  recovery_cursor?: string
 }
 
 /**
@@ -930,6 +1030,7 @@ export type ProblemCode =
   | 'reservation-not-confirmed'
   | 'return-period-over'
   | 'lines-exceed-reservation'
+  | 'idempotency-key-required'
   | 'from-required'
   | 'reservation-backordered'
   | 'reservation-shipped'
@@ -965,6 +1066,7 @@ export type ProblemCode =
   | 'missing-orders'
   | 'may-be-counted'
   | 'count-creates-sku'
+  | 'empties-catalog'
   | 'similar-sku'
   | 'changed-since-export'
   | 'all-skus'
@@ -1003,19 +1105,6 @@ export interface PurchaseToken {
   token: string
   /** When the token expires. Its lifetime is two thirds of the retention period. */
   expires_at: string
-}
-
-/**
- * The SKUs of an undated stock movement that were counted in the last seven days. If the movement came before such a
- * count, the count already includes its units, so the request needs `happened_at`.
- */
-export interface RecentCounts {
-  /** The number of SKUs. */
-  skus: number
-  /** The SKU with the latest count. */
-  sku: string
-  /** The time of that count. */
-  counted_at: string
 }
 
 /** A delivery for a SKU that has a backorder limit. */
@@ -2206,6 +2295,12 @@ export interface PutSkuRequest {
    * count toward the idempotency of a request, so you can repeat a rejected request with the same key.
    */
   allow?: string | undefined
+  /**
+   * When the units of `on_hand` were counted, at any past time since the year 2000. The creation is then an inventory
+   * count, which includes every stock movement up to that time. Requires `on_hand`, and is not allowed for a bundle or
+   * an untracked SKU.
+   */
+  counted_at?: string | undefined
 }
 
 export interface PatchSkuRequest {
@@ -2477,6 +2572,16 @@ export interface MoveRequest {
    * one for its own retries.
    */
   key?: string | undefined
+  /**
+   * When the units left the source SKU. A move with a time is recorded even if it causes a shortfall. Without a time,
+   * the move happens now, and takes only available units.
+   */
+  happened_at?: string | undefined
+}
+
+export interface MovementsBatchRequest {
+  /** The movements to record, from 1 to 1,000. */
+  movements: Movement[]
 }
 
 export interface ChangeSkusRequest {
@@ -3192,7 +3297,8 @@ export class Stockade {
    * shows a shortfall until you record the restock.
    *
    * **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without `lines`,
-   * retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
+   * a key is required only after a canceled shipment of the order. After a rejection, you can fix the cause and retry
+   * with the same key.
    *
    * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
    * It shows the current reservation after that period, or if the reservation has more than 32 lines.
@@ -3220,7 +3326,8 @@ export class Stockade {
    * shows a shortfall until you record the restock.
    *
    * **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without `lines`,
-   * retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
+   * a key is required only after a canceled shipment of the order. After a rejection, you can fix the cause and retry
+   * with the same key.
    *
    * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
    * It shows the current reservation after that period, or if the reservation has more than 32 lines.
@@ -3298,9 +3405,13 @@ export class Stockade {
    * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
    * restarts the window. After the window ends, record returned units as a restock instead.
    *
-   * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. Without `lines`
-   * and a key, a retry returns only the units that have become returnable since. After a rejection, you can fix the
-   * cause and retry with the same key.
+   * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. After a rejection,
+   * you can fix the cause and retry with the same key. Without `lines`, a key is required if the request could be the
+   * retry of an earlier return:
+   *
+   * - The request would take shipped units, and the order has had a return of shipped units.
+   * - The request would take unshipped units, and the order has had both a return of unshipped units and a canceled
+   *   shipment.
    *
    * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
    * It shows the current reservation after that period, or if the reservation has more than 32 lines.
@@ -3330,9 +3441,13 @@ export class Stockade {
    * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
    * restarts the window. After the window ends, record returned units as a restock instead.
    *
-   * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. Without `lines`
-   * and a key, a retry returns only the units that have become returnable since. After a rejection, you can fix the
-   * cause and retry with the same key.
+   * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. After a rejection,
+   * you can fix the cause and retry with the same key. Without `lines`, a key is required if the request could be the
+   * retry of an earlier return:
+   *
+   * - The request would take shipped units, and the order has had a return of shipped units.
+   * - The request would take unshipped units, and the order has had both a return of unshipped units and a canceled
+   *   shipment.
    *
    * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
    * It shows the current reservation after that period, or if the reservation has more than 32 lines.
@@ -3554,8 +3669,9 @@ export class Stockade {
    *
    * Creates a SKU, or replaces the whole policy of an existing SKU.
    *
-   * - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
-   *   `If-None-Match: *` to make sure that no existing SKU is replaced.
+   * - To create a SKU, send `on_hand` with its initial stock, and `counted_at` if you know when that stock was counted.
+   *   To create a bundle, send `components` instead. Add `If-None-Match: *` to make sure that no existing SKU is
+   *   replaced.
    * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Send `If-Match` to
    *   confirm that, with the SKU's ETag or `*`. A paused SKU stays paused. To change only some fields, use `PATCH`.
    *
@@ -3586,8 +3702,9 @@ export class Stockade {
    *
    * Creates a SKU, or replaces the whole policy of an existing SKU.
    *
-   * - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
-   *   `If-None-Match: *` to make sure that no existing SKU is replaced.
+   * - To create a SKU, send `on_hand` with its initial stock, and `counted_at` if you know when that stock was counted.
+   *   To create a bundle, send `components` instead. Add `If-None-Match: *` to make sure that no existing SKU is
+   *   replaced.
    * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Send `If-Match` to
    *   confirm that, with the SKU's ETag or `*`. A paused SKU stays paused. To change only some fields, use `PATCH`.
    *
@@ -3804,6 +3921,9 @@ export class Stockade {
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
    * the same key.
    *
+   * The key identifies the delivery, in any letter case. A restock in a batch with that key, and an import with that
+   * `delivery`, are the same delivery. A request with the same `quantity` is a replay, whatever its other fields.
+   *
    * **Replays.** A replay shows the current state of the SKU.
    */
   restock(sku: string, request: Omit<RestockRequest, 'sku'>): Promise<SKU | SKUVersion>
@@ -3824,6 +3944,9 @@ export class Stockade {
    * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
    * the same key.
+   *
+   * The key identifies the delivery, in any letter case. A restock in a batch with that key, and an import with that
+   * `delivery`, are the same delivery. A request with the same `quantity` is a replay, whatever its other fields.
    *
    * **Replays.** A replay shows the current state of the SKU.
    */
@@ -3848,7 +3971,8 @@ export class Stockade {
    * changes only the book inventory (`booked`), and leaves `on_hand` as it is.
    *
    * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the SKU, and are kept for the return window
-   * (60 days by default). After a rejection, you can fix the cause and retry with the same key.
+   * (60 days by default). After a rejection, you can fix the cause and retry with the same key. The retry of a loss is
+   * a replay, whatever its `allow_negative`.
    *
    * **Replays.** A replay shows the current state of the SKU.
    */
@@ -3872,7 +3996,8 @@ export class Stockade {
    * changes only the book inventory (`booked`), and leaves `on_hand` as it is.
    *
    * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the SKU, and are kept for the return window
-   * (60 days by default). After a rejection, you can fix the cause and retry with the same key.
+   * (60 days by default). After a rejection, you can fix the cause and retry with the same key. The retry of a loss is
+   * a replay, whatever its `allow_negative`.
    *
    * **Replays.** A replay shows the current state of the SKU.
    */
@@ -3893,9 +4018,10 @@ export class Stockade {
    * - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
    *   restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
    *
-   * If a SKU has sold units, Stockade accepts a count only when it knows which of them are still in the warehouse.
-   * Report your past shipments before the first count. If nothing has shipped yet, call `POST /v1/skus/{sku}/ship` with
-   * a `sold_before` that is earlier than the first sale. That call ships nothing. It tells Stockade that all sold units
+   * Stockade assumes that sold units are in the warehouse until you report their shipment, so report your past
+   * shipments before the first count. Until the cluster's first shipment of a single order, a SKU with sold units needs
+   * a shipment report before you can count it. If nothing has shipped yet, call `POST /v1/skus/{sku}/ship` with a
+   * `sold_before` that is earlier than the first sale. That call ships nothing. It tells Stockade that all sold units
    * are still in the warehouse.
    *
    * Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
@@ -3927,9 +4053,10 @@ export class Stockade {
    * - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
    *   restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
    *
-   * If a SKU has sold units, Stockade accepts a count only when it knows which of them are still in the warehouse.
-   * Report your past shipments before the first count. If nothing has shipped yet, call `POST /v1/skus/{sku}/ship` with
-   * a `sold_before` that is earlier than the first sale. That call ships nothing. It tells Stockade that all sold units
+   * Stockade assumes that sold units are in the warehouse until you report their shipment, so report your past
+   * shipments before the first count. Until the cluster's first shipment of a single order, a SKU with sold units needs
+   * a shipment report before you can count it. If nothing has shipped yet, call `POST /v1/skus/{sku}/ship` with a
+   * `sold_before` that is earlier than the first sale. That call ships nothing. It tells Stockade that all sold units
    * are still in the warehouse.
    *
    * Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
@@ -3961,18 +4088,24 @@ export class Stockade {
   /**
    * Move units to another SKU.
    *
-   * Moves available units from this SKU to `to_sku`, whose stock is counted separately, for example to another
-   * location. Both SKUs must exist. An inventory count of the source SKU must not include the moved units.
+   * Moves units from this SKU to `to_sku`, whose stock is counted separately, for example to another location. Both
+   * SKUs must exist. An inventory count of the source SKU must not include the moved units.
+   *
+   * Without `happened_at`, only available units can move. To record a move that has already happened, set
+   * `happened_at`. Stockade then records the move even if it causes a shortfall. Each of the two SKUs compares the time
+   * with its own last count, and keeps its `on_hand` if that count includes the move. If the target SKU is deleted
+   * before the units reach it, they are written off.
    *
    * To share one shelf between sales channels, or to set units aside for a presale, use a quota instead.
    * `docs/selling/quotas.md` describes quotas.
    *
-   * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the source SKU.
+   * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the source SKU. With `happened_at`, you can
+   * fix the cause of a rejection and retry with the same key.
    *
-   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
-   * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
-   * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
-   * the **same** key.
+   * Without `happened_at`, fix the cause of status 400, 404, 409, 410 or 412, and use a **new** key. This operation
+   * saves a rejection under its key, so the old key returns the same error even after you fix the cause. Validation
+   * errors and a few others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or
+   * if you get no response, keep the **same** key.
    *
    * **Replays.** A replay shows the current state of the source SKU.
    */
@@ -3980,22 +4113,40 @@ export class Stockade {
   /**
    * Move units to another SKU.
    *
-   * Moves available units from this SKU to `to_sku`, whose stock is counted separately, for example to another
-   * location. Both SKUs must exist. An inventory count of the source SKU must not include the moved units.
+   * Moves units from this SKU to `to_sku`, whose stock is counted separately, for example to another location. Both
+   * SKUs must exist. An inventory count of the source SKU must not include the moved units.
+   *
+   * Without `happened_at`, only available units can move. To record a move that has already happened, set
+   * `happened_at`. Stockade then records the move even if it causes a shortfall. Each of the two SKUs compares the time
+   * with its own last count, and keeps its `on_hand` if that count includes the move. If the target SKU is deleted
+   * before the units reach it, they are written off.
    *
    * To share one shelf between sales channels, or to set units aside for a presale, use a quota instead.
    * `docs/selling/quotas.md` describes quotas.
    *
-   * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the source SKU.
+   * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the source SKU. With `happened_at`, you can
+   * fix the cause of a rejection and retry with the same key.
    *
-   * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection under
-   * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
-   * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
-   * the **same** key.
+   * Without `happened_at`, fix the cause of status 400, 404, 409, 410 or 412, and use a **new** key. This operation
+   * saves a rejection under its key, so the old key returns the same error even after you fix the cause. Validation
+   * errors and a few others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or
+   * if you get no response, keep the **same** key.
    *
    * **Replays.** A replay shows the current state of the source SKU.
    */
   move(request: MoveRequest): Promise<SKU | SKUVersion>
+
+  /**
+   * Records up to 1,000 restocks, adjustments and moves that have already happened, with one request. A removal is
+   * recorded even if it causes a shortfall.
+   *
+   * Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+   * method reports all failures there, even if the whole request fails.
+   *
+   * Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client generates
+   * one for its own retries.
+   */
+  movementsBatch(request: MovementsBatchRequest): Promise<BatchOutcome<MovementResult>[]>
 
   /**
    * Change SKUs in bulk.
@@ -4033,10 +4184,11 @@ export class Stockade {
    * undone.
    *
    * **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id` of
-   * the change. The cluster stores the selection and the progress of the change. If the node fails, or if `retryable`
-   * is not zero, send the same request with the same key to any node. The retry continues with the original selection
-   * and ignores `expect`. A retry of a finished change returns the original counts and changes nothing. Use a new key
-   * for each new change. You also need a new key to apply a change again after you have undone it.
+   * the change, and is not shared with single restocks or imports. The cluster stores the selection and the progress of
+   * the change. If the node fails, or if `retryable` is not zero, send the same request with the same key to any node.
+   * The retry continues with the original selection and ignores `expect`. A retry of a finished change returns the
+   * original counts and changes nothing. Use a new key for each new change. You also need a new key to apply a change
+   * again after you have undone it.
    */
   changeSkus(request: ChangeSkusRequest): Promise<BulkResult>
 
@@ -4052,8 +4204,11 @@ export class Stockade {
    *
    * - The bulk change updated a policy field, and someone changed that field again afterward.
    * - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
-   * - The bulk change added or removed units, and the SKU has been counted since the time of that movement.
+   * - The bulk change added or removed units without `happened_at`, and the SKU has been counted since.
    * - The SKU was deleted and created again.
+   *
+   * The undo of a movement with `happened_at` changes `on_hand` only if no count includes that movement. A later count
+   * with `booked` leaves such a SKU unchanged too.
    *
    * An undo removes added units even if buyers have taken some of them. Those units become a shortfall, which the
    * response reports in `shortfall`. Pre-orders that are ready stay ready, so check `ready_preorder_skus`.

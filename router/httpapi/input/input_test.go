@@ -73,7 +73,7 @@ var requestBodyTypes = []any{
 	api.ReserveRequest{}, api.ReserveBatchRequest{}, api.ConfirmRequest{}, api.ExtendRequest{}, api.ExchangeRequest{}, api.ReturnRequest{}, api.ActionsRequest{}, api.PurchaseTokenRequest{},
 	api.PutSKURequest{}, api.PatchSKURequest{}, api.RestockRequest{}, api.AdjustRequest{}, api.PutTokenRequest{}, api.BulkRequest{}, api.UndoRequest{},
 	api.CancelShipmentRequest{}, api.ReenterRequest{}, api.ReentryStatus{}, api.StoredBackup{},
-	api.ReadsRequest{}, api.ReenterStockRequest{}, api.ReenterErasuresRequest{},
+	api.ReadsRequest{}, api.ReenterStockRequest{}, api.ReenterErasuresRequest{}, api.MovementsRequest{},
 }
 
 // TestWholeNumbersWrittenAsFloats checks that 5.0 is accepted as 5, for languages that have only floating-point

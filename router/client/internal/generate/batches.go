@@ -8,7 +8,8 @@ import (
 // batch describes an operation whose items succeed or fail separately. Its method returns one outcome for each item
 // instead of the response, because retries can spread the results over several responses.
 type batch struct {
-	ResultField string // ResultField is the field of a successful result that has the item's value.
+	// ResultField is the field of a successful result that has the item's value. If it is empty, the value is the whole result.
+	ResultField string
 	valueSchema string // valueSchema is the name of the schema of that value.
 	summary     string // summary is the first paragraph of the method's documentation.
 }
@@ -31,6 +32,11 @@ var batchesByOperationID = map[string]*batch{
 		ResultField: "sku",
 		valueSchema: "CountedSKU",
 		summary:     "Records up to 1,000 inventory counts with one request.",
+	},
+	"movements_batch": {
+		valueSchema: "MovementResult",
+		summary: "Records up to 1,000 restocks, adjustments and moves that have already happened, with one request. " +
+			"A removal is recorded even if it causes a shortfall.",
 	},
 }
 

@@ -230,7 +230,8 @@ abstract class Client
      * Makes a batch call, and retries only the items that need it.
      *
      * @param array<array<string, mixed>> $items
-     * @param string $resultField The field of a successful result that has the item's value.
+     * @param string $resultField The field of a successful result that has the item's value. If it is empty, the
+     *     value is the whole result.
      * @param list<string> $valueFields The fields that the value must have.
      * @return list<BatchOutcome<mixed>>
      */
@@ -256,7 +257,7 @@ abstract class Client
             foreach (\array_keys($pending) as $position => $index) {
                 $result = $results[$position] ?? [];
                 $key = $pending[$index]['idempotency_key'] ?? null;
-                $value = $result[$resultField] ?? null;
+                $value = $resultField === '' ? $result : ($result[$resultField] ?? null);
                 if (\in_array($result['status'] ?? 0, [200, 201], true) && self::hasFields($value, $valueFields)) {
                     $outcomes[$index] = new BatchOutcome($value, key: $key, replayed: $result['replayed'] ?? false);
                     unset($pending[$index]);

@@ -28,7 +28,7 @@ namespace Stockade;
  * @phpstan-type Bucket array{shard: int, available: int, reserved: int, committed: int}
  * @phpstan-type BulkReason array{code: ProblemCode, sku: string, detail: string, count: int}
  * @phpstan-type BulkRejection array{sku: string, code: ProblemCode, detail: string}
- * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, partly_reverted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, shipments?: ShipmentReport, recent_counts?: RecentCounts, included_in_count?: int, untimed_counts?: int, warning?: string, objections?: list<Objection>, unchecked?: bool, divergence?: string, side_effects?: SideEffects, old_waitlist?: string, waitlist_entries?: int, pending_shards?: list<int>, last_count?: LastCount, unshipped_units?: int}
+ * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, partly_reverted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, shipments?: ShipmentReport, included_in_count?: int, warning?: string, objections?: list<Objection>, unchecked?: bool, divergence?: string, side_effects?: SideEffects, old_waitlist?: string, waitlist_entries?: int, pending_shards?: list<int>, last_count?: LastCount, unshipped_units?: int}
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
  * @phpstan-type ClearedWaitlist array{sku: string, canceled: int, effective_at?: string, pending_shards?: list<int>, warning?: string}
@@ -52,14 +52,16 @@ namespace Stockade;
  * @phpstan-type LastCount array{sku: string, counted_at: string}
  * @phpstan-type LateReturn array{id: string, status: 'confirmed', lines: list<HeldLine>, shipped?: list<HeldLine>, returned?: list<HeldLine>, warning?: string}
  * @phpstan-type Line array{sku: string, quantity: int}
+ * @phpstan-type Movement array{op: 'restock' | 'adjust' | 'move', sku: string, idempotency_key?: string, happened_at: string, quantity?: int, reference?: string, delta?: int, reason?: string, to_sku?: string}
+ * @phpstan-type MovementResult array{status: int, replayed?: bool, warning?: string, problem?: Problem}
  * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool, replayed?: bool, sku_uncertain?: bool}
  * @phpstan-type Notes array{data: list<Note>, next_cursor: string | null, silent: list<string>}
- * @phpstan-type Objection array{code: ProblemCode, detail: string, count?: int, skus?: list<string>}
+ * @phpstan-type Objection array{code: ProblemCode, detail: string, count?: int, skus?: list<string>, hint?: Hint}
  * @phpstan-type Period array{since: string, until: string}
  * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, kind?: 'rejected' | 'temporary' | 'unknown' | 'invalid', sku?: string, requested?: int, available?: int, limit?: int, opens_at?: string, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>, reading?: ImportReading, hint?: Hint, objections?: list<Objection>, recovery_cursor?: string}
- * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'sales-not-stopped'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-shipped'|'reservation-full'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'sku-untracked'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-tracking-fixed'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'start-in-past'|'interrupted-draw'|'old-waitlist'|'sold-units'|'similar-limit-group'|'unknown-exclusion'|'missing-orders'|'may-be-counted'|'count-creates-sku'|'similar-sku'|'changed-since-export'|'all-skus'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'rules-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
+ * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, kind?: 'rejected' | 'temporary' | 'unknown' | 'invalid', sku?: string, requested?: int, available?: int, limit?: int, opens_at?: string, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>, reading?: ImportReading, hint?: Hint, objections?: list<Objection>, recovery_cursor?: string}
+ * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'sales-not-stopped'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'idempotency-key-required'|'from-required'|'reservation-backordered'|'reservation-shipped'|'reservation-full'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'sku-untracked'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-tracking-fixed'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'start-in-past'|'interrupted-draw'|'old-waitlist'|'sold-units'|'similar-limit-group'|'unknown-exclusion'|'missing-orders'|'may-be-counted'|'count-creates-sku'|'empties-catalog'|'similar-sku'|'changed-since-export'|'all-skus'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'rules-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
  * @phpstan-type PurchaseToken array{token: string, expires_at: string}
- * @phpstan-type RecentCounts array{skus: int, sku: string, counted_at: string}
  * @phpstan-type ReopenedPreorders array{sku: string, backorder_limit: int, units: int}
  * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, unshipped?: list<HeldLine>, untracked?: list<string>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', truncated?: bool, warning?: string}
  * @phpstan-type ReservationPage array{data: list<Reservation>, next_cursor: string | null, incomplete_until?: string}
@@ -125,6 +127,7 @@ class Stockade extends Client
         'POST /v1/skus/{sku}/count' => true,
         'POST /v1/counts/batch' => true,
         'POST /v1/skus/{sku}/move' => true,
+        'POST /v1/movements/batch' => true,
         'POST /v1/bulk' => true,
         'POST /v1/bulk/undo' => true,
         'DELETE /v1/skus/{sku}/buyers/{buyer}' => true,
@@ -635,7 +638,8 @@ class Stockade extends Client
      * shows a shortfall until you record the restock.
      *
      * **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without
-     * `lines`, retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
+     * `lines`, a key is required only after a canceled shipment of the order. After a rejection, you can fix the cause
+     * and retry with the same key.
      *
      * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
      * request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
@@ -725,9 +729,13 @@ class Stockade extends Client
      * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
      * restarts the window. After the window ends, record returned units as a restock instead.
      *
-     * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. Without `lines`
-     * and a key, a retry returns only the units that have become returnable since. After a rejection, you can fix the
-     * cause and retry with the same key.
+     * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. After a
+     * rejection, you can fix the cause and retry with the same key. Without `lines`, a key is required if the request
+     * could be the retry of an earlier return:
+     *
+     * - The request would take shipped units, and the order has had a return of shipped units.
+     * - The request would take unshipped units, and the order has had both a return of unshipped units and a canceled
+     *   shipment.
      *
      * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
      * request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
@@ -1083,8 +1091,9 @@ class Stockade extends Client
      *
      * Creates a SKU, or replaces the whole policy of an existing SKU.
      *
-     * - To create a SKU, send `on_hand` with its initial stock. To create a bundle, send `components` instead. Add
-     *   `If-None-Match: *` to make sure that no existing SKU is replaced.
+     * - To create a SKU, send `on_hand` with its initial stock, and `counted_at` if you know when that stock was
+     *   counted. To create a bundle, send `components` instead. Add `If-None-Match: *` to make sure that no existing
+     *   SKU is replaced.
      * - To replace a policy, omit `on_hand`. Every policy field that you omit is reset to its default. Send `If-Match`
      *   to confirm that, with the SKU's ETag or `*`. A paused SKU stays paused. To change only some fields, use
      *   `PATCH`.
@@ -1170,6 +1179,9 @@ class Stockade extends Client
      * @param string|null $allow The codes of the objections to override, separated by commas. An unknown code gets 400.
      *     The parameter does not count toward the idempotency of a request, so you can repeat a rejected request with
      *     the same key.
+     * @param string|null $counted_at When the units of `on_hand` were counted, at any past time since the year 2000.
+     *     The creation is then an inventory count, which includes every stock movement up to that time. Requires
+     *     `on_hand`, and is not allowed for a bundle or an untracked SKU.
      * @return SKU | SKUVersion
      */
     public function putSku(
@@ -1199,6 +1211,7 @@ class Stockade extends Client
         ?bool $tracked = null,
         ?int $draw_seconds = null,
         ?string $allow = null,
+        ?string $counted_at = null,
     ): array {
         $key = self::keyOrNewKey($key);
         return $this->send('PUT', '/v1/skus/{sku}', \get_defined_vars(), responseFields: ['sku', 'version'], query: ['allow']);
@@ -1397,6 +1410,9 @@ class Stockade extends Client
      * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
      * the same key.
      *
+     * The key identifies the delivery, in any letter case. A restock in a batch with that key, and an import with that
+     * `delivery`, are the same delivery. A request with the same `quantity` is a replay, whatever its other fields.
+     *
      * **Replays.** A replay shows the current state of the SKU.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
@@ -1444,7 +1460,8 @@ class Stockade extends Client
      * changes only the book inventory (`booked`), and leaves `on_hand` as it is.
      *
      * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the SKU, and are kept for the return window
-     * (60 days by default). After a rejection, you can fix the cause and retry with the same key.
+     * (60 days by default). After a rejection, you can fix the cause and retry with the same key. The retry of a loss
+     * is a replay, whatever its `allow_negative`.
      *
      * **Replays.** A replay shows the current state of the SKU.
      *
@@ -1488,10 +1505,11 @@ class Stockade extends Client
      * - `booked` is the SKU's book inventory at the time of the count. Just before you count, report all outstanding
      *   restocks and shipments. Then read `booked` from `GET /v1/skus/{sku}`.
      *
-     * If a SKU has sold units, Stockade accepts a count only when it knows which of them are still in the warehouse.
-     * Report your past shipments before the first count. If nothing has shipped yet, call `POST /v1/skus/{sku}/ship`
-     * with a `sold_before` that is earlier than the first sale. That call ships nothing. It tells Stockade that all
-     * sold units are still in the warehouse.
+     * Stockade assumes that sold units are in the warehouse until you report their shipment, so report your past
+     * shipments before the first count. Until the cluster's first shipment of a single order, a SKU with sold units
+     * needs a shipment report before you can count it. If nothing has shipped yet, call `POST /v1/skus/{sku}/ship` with
+     * a `sold_before` that is earlier than the first sale. That call ships nothing. It tells Stockade that all sold
+     * units are still in the warehouse.
      *
      * Do not alternate between `counted_at` and `booked` for the same SKU. A count with `booked` has no timestamp, so
      * Stockade cannot determine whether it is older or newer than a count with `counted_at`.
@@ -1553,18 +1571,24 @@ class Stockade extends Client
     /**
      * Move units to another SKU.
      *
-     * Moves available units from this SKU to `to_sku`, whose stock is counted separately, for example to another
-     * location. Both SKUs must exist. An inventory count of the source SKU must not include the moved units.
+     * Moves units from this SKU to `to_sku`, whose stock is counted separately, for example to another location. Both
+     * SKUs must exist. An inventory count of the source SKU must not include the moved units.
+     *
+     * Without `happened_at`, only available units can move. To record a move that has already happened, set
+     * `happened_at`. Stockade then records the move even if it causes a shortfall. Each of the two SKUs compares the
+     * time with its own last count, and keeps its `on_hand` if that count includes the move. If the target SKU is
+     * deleted before the units reach it, they are written off.
      *
      * To share one shelf between sales channels, or to set units aside for a presale, use a quota instead.
      * `docs/selling/quotas.md` describes quotas.
      *
-     * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the source SKU.
+     * **Idempotency.** An `Idempotency-Key` is required. Keys are scoped to the source SKU. With `happened_at`, you can
+     * fix the cause of a rejection and retry with the same key.
      *
-     * After status 400, 404, 409, 410 or 412, fix the cause and use a **new** key. This operation saves a rejection
-     * under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
-     * others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
-     * response, keep the **same** key.
+     * Without `happened_at`, fix the cause of status 400, 404, 409, 410 or 412, and use a **new** key. This operation
+     * saves a rejection under its key, so the old key returns the same error even after you fix the cause. Validation
+     * errors and a few others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or
+     * if you get no response, keep the **same** key.
      *
      * **Replays.** A replay shows the current state of the source SKU.
      *
@@ -1576,6 +1600,8 @@ class Stockade extends Client
      * @param null $unused It keeps the position of the next argument.
      * @param string|null $key The idempotency key. Repeat a call with the same key to retry it safely. If you omit the
      *     key, the client generates one for its own retries.
+     * @param string|null $happened_at When the units left the source SKU. A move with a time is recorded even if it
+     *     causes a shortfall. Without a time, the move happens now, and takes only available units.
      * @return SKU | SKUVersion
      */
     public function move(
@@ -1584,12 +1610,33 @@ class Stockade extends Client
         int $quantity,
         mixed $unused = null,
         ?string $key = null,
+        ?string $happened_at = null,
     ): array {
         if ($unused !== null) {
             throw new \InvalidArgumentException('invalid argument 4: units cannot move back at a set time, so pass null, and see docs/selling/quotas.md');
         }
         $key = self::keyOrNewKey($key);
         return $this->send('POST', '/v1/skus/{sku}/move', \get_defined_vars(), responseFields: ['sku', 'version']);
+    }
+
+    /**
+     * Records up to 1,000 restocks, adjustments and moves that have already happened, with one request. A removal is
+     * recorded even if it causes a shortfall.
+     *
+     * Returns one outcome for each item, in the order of the items. Check the `error` of every outcome, because the
+     * method reports all failures there, even if the whole request fails.
+     *
+     * Each item is retried like a single call. If an item needs an `idempotency_key` and has none, the client generates
+     * one for its own retries.
+     *
+     * @param list<Movement> $movements The movements to record, from 1 to 1,000.
+     * @return list<BatchOutcome<MovementResult>>
+     */
+    public function movementsBatch(
+        array $movements,
+    ): array {
+        $this->logKeyOfBatch(\func_get_args());
+        return $this->sendBatch('/v1/movements/batch', 'movements', $movements, '', ['status']);
     }
 
     /**
@@ -1628,11 +1675,11 @@ class Stockade extends Client
      * undone.
      *
      * **Idempotency.** An `Idempotency-Key` is required with `delta` and optional otherwise. The key becomes the `id`
-     * of the change. The cluster stores the selection and the progress of the change. If the node fails, or if
-     * `retryable` is not zero, send the same request with the same key to any node. The retry continues with the
-     * original selection and ignores `expect`. A retry of a finished change returns the original counts and changes
-     * nothing. Use a new key for each new change. You also need a new key to apply a change again after you have undone
-     * it.
+     * of the change, and is not shared with single restocks or imports. The cluster stores the selection and the
+     * progress of the change. If the node fails, or if `retryable` is not zero, send the same request with the same key
+     * to any node. The retry continues with the original selection and ignores `expect`. A retry of a finished change
+     * returns the original counts and changes nothing. Use a new key for each new change. You also need a new key to
+     * apply a change again after you have undone it.
      *
      * @param bool|'0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected, the
      *     objections, whether waiting buyers would be admitted, and the effects on the stock, without changing
@@ -1710,8 +1757,11 @@ class Stockade extends Client
      *
      * - The bulk change updated a policy field, and someone changed that field again afterward.
      * - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
-     * - The bulk change added or removed units, and the SKU has been counted since the time of that movement.
+     * - The bulk change added or removed units without `happened_at`, and the SKU has been counted since.
      * - The SKU was deleted and created again.
+     *
+     * The undo of a movement with `happened_at` changes `on_hand` only if no count includes that movement. A later
+     * count with `booked` leaves such a SKU unchanged too.
      *
      * An undo removes added units even if buyers have taken some of them. Those units become a shortfall, which the
      * response reports in `shortfall`. Pre-orders that are ready stay ready, so check `ready_preorder_skus`.
