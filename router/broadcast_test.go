@@ -17,7 +17,7 @@ var keyedBroadcasts = map[string]func(t *testing.T, r *Router) (bool, error){
 	},
 	"ShipSold": func(t *testing.T, r *Router) (bool, error) {
 		soon := api.TimeOf(r.LogTime().Add(MaxClientClockSkew))
-		result, err := r.ShipSold(t.Context(), "mug", "key", &api.ShipSKURequest{SoldBefore: soon})
+		result, _, err := r.ShipSKU(t.Context(), "mug", "key", &api.ShipSKURequest{SoldBefore: soon})
 		return result.Replayed, err
 	},
 }

@@ -21,16 +21,18 @@ func TestBackAtIsOnlyReplayed(t *testing.T) {
 		Fingerprint: r.hasher.fingerprint(newCanonicalBody(domainMove).text("lamp").text("outlet").number(3).number(backAt)),
 		SKU:         "lamp", To: "outlet", Quantity: 3, BackAt: backAt,
 	})
-	request := &api.MoveRequest{ToSKU: "outlet", Quantity: 3, BackAt: backAt}
-	if res, err := r.Move(t.Context(), "lamp", "old", request); err != nil || !res.Replayed {
+	move := func(key string, backAt api.Time) (SKUChangeResult, error) {
+		return r.RecordMovement(t.Context(), &Movement{SKU: "lamp", Key: key, Move: &api.MoveRequest{ToSKU: "outlet", Quantity: 3, BackAt: backAt}})
+	}
+	if res, err := move("old", backAt); err != nil || !res.Replayed {
 		t.Errorf("the retry returned %+v and %v, want a replay", res, err)
 	}
-	_, err := r.Move(t.Context(), "lamp", "new", request)
+	_, err := move("new", backAt)
 	if invalid, ok := errors.AsType[*Invalid](err); !ok || !strings.Contains(invalid.Errors[0].Detail, "docs/selling/quotas.md") {
 		t.Errorf("a new allocation returned %v, want an error that names the page on quotas", err)
 	}
 	expectAvailable(t, r, "after both requests", map[string]allocator.Quantity{"lamp": 7, "outlet": 3})
-	if _, err := r.Move(t.Context(), "lamp", "new", &api.MoveRequest{ToSKU: "outlet", Quantity: 3}); err != nil {
+	if _, err := move("new", 0); err != nil {
 		t.Errorf("a plain move with the rejected key returned %v, want success", err)
 	}
 }

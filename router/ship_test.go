@@ -30,7 +30,7 @@ func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
 		var requests sync.WaitGroup
 		for i := range skus {
 			requests.Go(func() {
-				if _, err := r.ShipSold(t.Context(), fmt.Sprint("sku-", i), "", &api.ShipSKURequest{SoldBefore: 1}); err != nil {
+				if _, err := r.ShipSold(t.Context(), fmt.Sprint("sku-", i), &api.ShipSKURequest{SoldBefore: 1}); err != nil {
 					t.Errorf("SKU %d: got %v, want success", i, err)
 				}
 			})
@@ -74,7 +74,7 @@ func TestRetryWithFutureCutoff(t *testing.T) {
 			}
 		}
 		c.AdvanceTime(1)
-		res, err := r.ShipSold(t.Context(), "mug", step.key, &api.ShipSKURequest{SoldBefore: step.cutoff})
+		res, _, err := r.ShipSKU(t.Context(), "mug", step.key, &api.ShipSKURequest{SoldBefore: step.cutoff})
 		if err != nil || res.Replayed != step.replayed {
 			t.Fatalf("step %d returned %+v, %v, want success with Replayed=%t", i, res, err, step.replayed)
 		}
@@ -98,7 +98,7 @@ func TestRetryOfFarCutoffIsReplayed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for key, isRetry := range map[string]bool{"old": true, "new": false, "": false} {
-		_, err := r.ShipSold(t.Context(), "mug", key, &api.ShipSKURequest{SoldBefore: farFuture})
+		_, _, err := r.ShipSKU(t.Context(), "mug", key, &api.ShipSKURequest{SoldBefore: farFuture})
 		if _, isInvalid := errors.AsType[*Invalid](err); isRetry && err != nil || !isRetry && !isInvalid {
 			t.Errorf("the key %q returned %v, want success only for the retry", key, err)
 		}

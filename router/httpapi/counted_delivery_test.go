@@ -3,7 +3,9 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+	"reflect"
 	"testing"
+	"time"
 
 	"stockade/allocator"
 	"stockade/router/api"
@@ -68,10 +70,8 @@ func TestDeliveryThatMayBeCounted(t *testing.T) {
 			defer h.recordCount("mug", "count", 10, 10)
 			return h.moment()
 		}, true},
-		"after a count by booked":     {5, func(h *harness) string { h.recordCount("mug", "count", 10, 10); return h.moment() }, false},
-		"before the creation":         {5, func(*harness) string { return api.Time(fakeNow - 3_600_000).String() }, true},
-		"the whole stock":             {10, func(h *harness) string { return h.moment() }, true},
-		"the whole stock a day later": {10, func(h *harness) string { h.shards.AdvanceTime(oneDay + 1000); return "" }, false},
+		"after a count by booked": {5, func(h *harness) string { h.recordCount("mug", "count", 10, 10); return h.moment() }, false},
+		"the whole stock":         {10, func(h *harness) string { return h.moment() }, false},
 	} {
 		for toolName, enter := range deliveryTools {
 			t.Run(name+" by "+toolName, func(t *testing.T) {
@@ -94,6 +94,114 @@ func TestDeliveryThatMayBeCounted(t *testing.T) {
 			})
 		}
 	}
+}
+
+// TestDeliveryBeforeTheCreation enters a delivery that is older than the initial stock of 10 mugs.
+func TestDeliveryBeforeTheCreation(t *testing.T) {
+	at := api.Time(fakeNow - 3_600_000).String()
+	for name, enter := range deliveryTools {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t)
+			if code := enter(h, 5, at, api.AllowNone); code != "" {
+				t.Errorf("the delivery was rejected with %s, want success", code)
+			}
+			h.wantMugsOnHand("after the delivery", 10)
+
+			h = newUnfinalizedHarness(t)
+			if code := enter(h, 5, at, api.AllowNone); code != api.ObjectionMayBeCounted {
+				t.Errorf("before the finalization, the delivery has the rejection %q, want %s", code, api.ObjectionMayBeCounted)
+			}
+			enter(h, 5, at, api.ObjectionMayBeCounted)
+			h.wantMugsOnHand("after the override", 15)
+		})
+	}
+}
+
+func TestCreationRecordsWhatItKnows(t *testing.T) {
+	for name, c := range map[string]struct {
+		create func(h *harness, countedAt string)
+		want   int64 // After an earlier delivery of 5 and an earlier loss of 1.
+	}{
+		"empty":      {func(h *harness, _ string) { h.createSKU("cap", 0) }, 4},
+		"with units": {func(h *harness, _ string) { h.createSKU("cap", 20) }, 19},
+		"with a time": {func(h *harness, at string) {
+			h.do("PUT", "/v1/skus/cap", `{"on_hand":20,"counted_at":"`+at+`"}`).wantStatus(http.StatusCreated)
+		}, 20},
+		"by a count":    {func(h *harness, at string) { h.importFile(countThatCreates+at, "sku,on_hand\ncap,20\n") }, 20},
+		"by a delivery": {func(h *harness, at string) { h.importFile(asDelivery+"&happened_at="+at, "sku,qty\ncap,20\n") }, 24},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t)
+			before, countedAt := h.moment(), h.moment()
+			c.create(h, countedAt)
+			h.do("POST", "/v1/skus/cap/restock?allow=none", `{"quantity":5,"happened_at":"`+before+`"}`, newKey()).wantStatus(http.StatusOK)
+			h.do("POST", "/v1/skus/cap/adjust", `{"delta":-1,"reason":"lost","happened_at":"`+before+`"}`, newKey()).wantStatus(http.StatusOK)
+			if got := h.stockLevels("cap").OnHand; got != c.want {
+				t.Errorf("%d caps are on hand, want %d", got, c.want)
+			}
+		})
+	}
+}
+
+const countThatCreates = "existing=count&allow=count-creates-sku&counted_at="
+
+func TestUndoDeletesASKUThatACountCreated(t *testing.T) {
+	h := newHarness(t)
+	h.previewAndUndo(h.importForUndo(countThatCreates+h.moment(), "sku,on_hand\ncap,20\n"), 1, 0, 0)
+	h.do("GET", "/v1/skus/cap", "").wantStatus(http.StatusNotFound)
+}
+
+func TestTimesOfCreationsAndMovesAwaitTheFinalization(t *testing.T) {
+	h := newUnfinalizedHarness(t)
+	at := h.moment()
+	h.do("PUT", "/v1/skus/cap", `{"on_hand":1,"counted_at":"`+at+`"}`).wantProblem(http.StatusServiceUnavailable, "not-ready")
+	move := `{"to_sku":"demo","quantity":1,"happened_at":"` + at + `"}`
+	h.do("POST", "/v1/skus/mug/move", move, jobKey).wantProblem(http.StatusServiceUnavailable, "not-ready")
+	h.upgrade()
+	h.do("POST", "/v1/skus/mug/move", move, jobKey).wantStatus(http.StatusOK)
+}
+
+// TestSameDayDecides has a delivery of 5 with only the date on which 10 mugs were counted or created.
+func TestSameDayDecides(t *testing.T) {
+	const inColumn, withoutDate = "sku,qty,happened_at\nmug,5,%s\n", "sku,qty\nmug,5\n"
+	for name, setUp := range map[string]func(*harness){
+		"count":    func(h *harness) { h.shards.AdvanceTime(oneDay); h.countMugs(10, h.moment()) },
+		"creation": func(*harness) {},
+	} {
+		for _, isInColumn := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, " ", isInColumn), func(t *testing.T) {
+				h := newHarness(t)
+				setUp(h)
+				date := h.moment()[:len(time.DateOnly)]
+				query, file := asDelivery+"&time_zone=UTC&happened_at="+date, withoutDate
+				if isInColumn {
+					query, file = asDelivery+"&time_zone=UTC", fmt.Sprintf(inColumn, date)
+				}
+				problem := h.importRows(query+"&allow=may-be-counted", file)[0].Problem
+				if problem == nil || !reflect.DeepEqual(problem.Hint, api.NewHint("same_day", "before", "after")) {
+					t.Fatalf("with only allow, the row has the problem %+v, want the question for same_day", problem)
+				}
+				wrong := h.importForUndo(query+"&same_day=before", file)
+				h.wantMugsOnHand("after the answer before", 10)
+				h.previewAndUndo(wrong, 1, 0, 0)
+				h.wantMugsOnHand("after its undo", 10)
+				wrong = h.importForUndo(query+"&same_day=after", file)
+				h.wantMugsOnHand("after the answer after", 15)
+				h.previewAndUndo(wrong, 1, 0, 0)
+				h.wantMugsOnHand("after the second undo", 10)
+			})
+		}
+	}
+}
+
+func TestImportAcceptsNowAsItsTime(t *testing.T) {
+	h := newHarness(t)
+	h.countMugs(10, h.moment())
+	query := asDelivery + "&happened_at=now"
+	plan := h.importFile(query+"&dry_run=1", "sku,qty\nmug,5\n").Plan
+	h.moment()
+	h.importFile(query+"&plan="+plan, "sku,qty\nmug,5\n")
+	h.wantMugsOnHand("after the import", 15)
 }
 
 func TestLiveRestockAfterACountMeansNow(t *testing.T) {

@@ -108,18 +108,27 @@ func TestUndoOfInterruptedDatedLoss(t *testing.T) {
 	h.wantMugsOnHand("after the undo", 6)
 }
 
-// TestUndoOfMovementBeforeCreation dates a movement before its SKU was created. Only a delivery can be undone safely.
+// TestUndoOfMovementBeforeCreation dates a movement before its SKU was created with 10 units. A job from before the finalization
+// can undo only a delivery safely.
 func TestUndoOfMovementBeforeCreation(t *testing.T) {
 	for name, tool := range datedTools {
 		t.Run(name, func(t *testing.T) {
+			at := api.Time(fakeNow - 3_600_000).String()
 			h := newHarness(t)
-			change := tool.report(h, api.Time(fakeNow-3_600_000).String())
+			change := tool.report(h, at)
+			h.wantMugsOnHand("after the movement", 10+min(0, tool.delta))
+			h.previewAndUndo(change, 1, 0, 0)
+			h.wantMugsOnHand("after the undo", 10)
+
+			h = newUnfinalizedHarness(t)
+			change = tool.report(h, at)
+			h.upgrade()
 			if tool.delta > 0 {
 				h.previewAndUndo(change, 1, 0, 0)
 			} else {
 				h.previewAndUndo(change, 0, 0, 1)
 			}
-			h.wantMugsOnHand("after the undo", 10+min(0, tool.delta))
+			h.wantMugsOnHand("after the undo of the older job", 10+min(0, tool.delta))
 		})
 	}
 }
@@ -132,18 +141,6 @@ func TestDatedDeliveryOfNewSKU(t *testing.T) {
 	h.importFile("existing=count&counted_at="+countedAt, "sku,on_hand\ncap,20\n")
 	if got := h.stockLevels("cap").OnHand; got != 20 {
 		t.Errorf("%d caps are on hand, want 20", got)
-	}
-}
-
-func TestLossNotesAnUntimedCount(t *testing.T) {
-	h := newHarness(t)
-	before := h.moment()
-	h.recordCount("mug", "count", 30, 10)
-	for at, want := range map[string]int{before: 1, h.moment(): 0} {
-		result := h.postBulk("?dry_run=1", `{"skus":["mug"],"delta":-2,"happened_at":"`+at+`"}`, jobKey)
-		if result.UntimedCounts != want || result.Objections != nil {
-			t.Errorf("for %s, the dry run returned %+v, want %d untimed counts and no objection", at, result, want)
-		}
 	}
 }
 
@@ -165,7 +162,7 @@ func TestPreviewOfDatedDelivery(t *testing.T) {
 	for at, want := range map[string]int64{before: 30, h.moment(): 50} {
 		s := h.importFile(asDelivery+"&dry_run=1&happened_at="+at, "sku,on_hand\nmug,20\n")
 		isExplained := len(s.Warnings) == 1 && s.Warnings[0].Code == api.ImportWarningIncludedInCount
-		if s.Changes[0].After != want || isExplained != (want == 30) || s.RecentCounts != nil {
+		if s.Changes[0].After != want || isExplained != (want == 30) {
 			t.Errorf("the dry run for %s returned %+v, want %d mugs, and a warning only if the stock stays", at, s, want)
 		}
 	}
@@ -210,37 +207,6 @@ func TestIncludedLossCausesNoShortfall(t *testing.T) {
 		if result := h.postBulk(query, body, jobKey); result.Shortfall != 0 || result.IncludedInCount != 1 {
 			t.Errorf("the request with the query %q returned %+v, want one SKU whose count includes the loss, and no shortfall", query, result)
 		}
-	}
-}
-
-func TestUndatedMovementNotesRecentCount(t *testing.T) {
-	h := newHarness(t)
-	countedAt := h.moment()
-	h.countMugs(30, countedAt)
-	var sku api.SKU
-	h.do("GET", "/v1/skus/mug", "").wantStatus(http.StatusOK).decode(&sku)
-	if sku.LastCountedAt.String() != countedAt {
-		t.Errorf("last_counted_at is %v, want %s", sku.LastCountedAt, countedAt)
-	}
-
-	const file, body = "sku,on_hand\nmug,20\ndemo,5\n", `{"skus":["mug","demo"],"delta":-2}`
-	want := api.RecentCounts{SKUs: 1, SKU: "mug", CountedAt: sku.LastCountedAt}
-	for _, query := range []string{"dry_run=1", ""} {
-		s := h.importFile(asDelivery+"&"+query, file)
-		if s.RecentCounts == nil || *s.RecentCounts != want || s.Refused != 1 {
-			t.Errorf("the import with %q returned %+v, want %+v and one rejected row", query, s, want)
-		}
-		if got := h.postBulk("?"+query, body, jobKey).RecentCounts; got == nil || *got != want {
-			t.Errorf("the bulk change with %q reports %+v, want %+v", query, got, want)
-		}
-	}
-
-	h.shards.AdvanceTime(7 * 24 * 60 * 60 * 1000)
-	if s := h.importFile("delivery=DN-2", file); s.RecentCounts != nil || s.Refused != 0 {
-		t.Errorf("a week later, the import returned %+v, want no recent count and no rejection", s)
-	}
-	if got := h.postBulk("", body, "Idempotency-Key: later").RecentCounts; got != nil {
-		t.Errorf("a week later, the bulk change reports %+v, want no recent count", got)
 	}
 }
 

@@ -25,11 +25,11 @@ func TestUndatedMovementNamesAnOldCount(t *testing.T) {
 	h.advanceTo(api.TimeOf(countedAt.Time().Add(8 * 24 * time.Hour)))
 	want := api.LastCount{SKU: "mug", CountedAt: countedAt}
 	change := h.postBulk("", `{"all":true,"delta":1}`, "Idempotency-Key: k")
-	if change.LastCount == nil || *change.LastCount != want || change.RecentCounts != nil || change.Warning != "" {
+	if change.LastCount == nil || *change.LastCount != want || change.Warning != "" {
 		t.Errorf("the bulk change returned %+v, want only the last count %+v", change, want)
 	}
 	imported := h.importFile("delivery=DN-1", "sku,quantity\nmug,1\ndemo,1\n")
-	if imported.LastCount == nil || *imported.LastCount != want || imported.RecentCounts != nil || imported.Warnings != nil {
+	if imported.LastCount == nil || *imported.LastCount != want || imported.Warnings != nil {
 		t.Errorf("the import returned %+v, want only the last count %+v", imported, want)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/router"
 	"stockade/router/api"
 )
 
@@ -85,7 +86,7 @@ func TestUndoRecognizesStoredUndoWithoutShortfall(t *testing.T) {
 	h.postBulk("", `{"skus":["mug"],"delta":3}`, jobKey)
 	now := api.Time(h.shards.LogTime)
 	earlier := &api.AdjustRequest{Delta: -3, Reason: "undone", HappenedAt: now}
-	if _, err := h.router.UndoMovement(t.Context(), "mug", "undo job", earlier, now); err != nil {
+	if _, err := h.router.UndoMovement(t.Context(), "mug", "undo job", earlier, router.MovementUndo{FirstAttemptAt: now}); err != nil {
 		t.Fatal(err)
 	}
 	h.wantCounts("undo", h.undoBulk(keyedJob), 0, 1, 0)

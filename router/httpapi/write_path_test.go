@@ -22,7 +22,7 @@ type trialRequest struct{ method, path, body string }
 // doTrial sends a request to the admin port. The response is not compared with the OpenAPI document, which lacks the trial objection.
 func (h *harness) doTrial(r trialRequest) *testResponse {
 	var headers []string
-	if r.path != "/v1/bulk/check" && !strings.Contains(r.path, "import") {
+	if r.path != "/v1/bulk/check" && !strings.Contains(r.path, "import") && !strings.Contains(r.body, "idempotency_key") {
 		headers = append(headers, newKey())
 	}
 	recorder := httptest.NewRecorder()
@@ -52,8 +52,15 @@ var plannedWrites = map[string][]trialRequest{
 		bulkTrial(`"rules":{"backorder_limit":2000}`), bulkTrial(`"rules":{"sale_ends_at":"$now","low_at":1}`),
 		bulkTrial(`"paused":false`), bulkTrial(`"delta":2000`), bulkTrial(`"delete":true`),
 	},
-	"undo_change": {{"POST", "/v1/bulk/undo", `{"id":"pause"}`}},
-	opImport:      {{"POST", "/v1/skus/import?existing=policy", `{"sku":"mug","backorder_limit":2000}`}},
+	"restock":         {{"POST", "/v1/skus/mug/restock", `{"quantity":1}`}},
+	"adjust":          {{"POST", "/v1/skus/mug/adjust", `{"delta":1,"reason":"found"}`}},
+	"move":            {{"POST", "/v1/skus/mug/move", `{"to_sku":"demo","quantity":1}`}, {"POST", "/v1/skus/demo/move", `{"to_sku":"mug","quantity":1}`}},
+	"count":           {{"POST", "/v1/skus/mug/count", `{"counted":1,"counted_at":"$now"}`}},
+	"counts_batch":    {{"POST", "/v1/counts/batch", `{"counts":[{"sku":"mug","idempotency_key":"k","counted":1,"counted_at":"$now"}]}`}},
+	"movements_batch": {{"POST", "/v1/movements/batch", movementsBody("$now", `"op":"restock","sku":"mug","idempotency_key":"k","quantity":1`)}},
+	"reenter_stock":   {{"POST", "/v1/cluster/reenter/stock", `{"changes":[{"op":"restock","sku":"mug","idempotency_key":"k","delta":1}]}`}},
+	"undo_change":     {{"POST", "/v1/bulk/undo", `{"id":"pause"}`}},
+	opImport:          {{"POST", "/v1/skus/import?existing=policy", `{"sku":"mug","backorder_limit":2000}`}},
 }
 
 // emergencyWrites has requests that must succeed despite an objection.
@@ -67,20 +74,18 @@ var emergencyWrites = map[string][]trialRequest{
 		bulkTrial(`"paused":true`), bulkTrial(`"delta":-1`), bulkTrial(`"sold_before":"$now"`),
 		bulkTrial(`"rules":{"sale_ends_at":"$now"}`), bulkTrial(`"rules":{"sale_starts_at":"2999-01-01T00:00:00Z"}`),
 	},
+	"adjust":    {{"POST", "/v1/skus/mug/adjust", `{"delta":-1,"reason":"lost"}`}},
+	opShipSKU:   {{"POST", "/v1/skus/mug/ship", `{"sold_before":"$now"}`}},
 	opStopSales: {{"POST", "/v1/cluster/stop-sales", ""}},
 }
 
-// These operations meet no objection of the planner.
-var (
-	// unplannedStockWrites are the stock routes, which do not use router.Apply yet.
-	unplannedStockWrites = []string{"restock", "adjust", "move", "count", "counts_batch", opShipSKU, "reenter_stock"}
-	// writesToOtherState change orders, buyers or the cluster. Resuming all sales changes a SKU only by pausing it.
-	writesToOtherState = []string{
-		opRelease, "erase_buyer", opReenter, "reenter_erasures", "set_reentry_status", "resume_sales", "drain_node", "undrain_node",
-		"replace_node", "remove_node", "handoff_shard", "split_cluster", "upgrade_cluster", "postpone_upgrade", "advance_time",
-		"set_returns_for", "put_token", "revoke_token", opPprof,
-	}
-)
+// writesToOtherState change orders, buyers or the cluster, and meet no objection of the planner. Resuming all sales changes a SKU
+// only by pausing it.
+var writesToOtherState = []string{
+	opRelease, "erase_buyer", opReenter, "reenter_erasures", "set_reentry_status", "resume_sales", "drain_node", "undrain_node",
+	"replace_node", "remove_node", "handoff_shard", "split_cluster", "upgrade_cluster", "postpone_upgrade", "advance_time",
+	"set_returns_for", "put_token", "revoke_token", opPprof,
+}
 
 // objectToMugs adds a rule to the planner, and to no other code. Its code is the only one that an undo can meet.
 func (h *harness) objectToMugs() {
@@ -93,8 +98,7 @@ func (h *harness) objectToMugs() {
 
 func TestEveryWriteMeetsANewObjection(t *testing.T) {
 	for _, r := range slices.Concat(adminRoutes, dataOnlyRoutes) {
-		isListed := plannedWrites[r.op] != nil || emergencyWrites[r.op] != nil ||
-			slices.Contains(unplannedStockWrites, r.op) || slices.Contains(writesToOtherState, r.op)
+		isListed := plannedWrites[r.op] != nil || emergencyWrites[r.op] != nil || slices.Contains(writesToOtherState, r.op)
 		if r.isAudited() && !isListed {
 			t.Errorf("no list of this test has the write %s", r.op)
 		}
