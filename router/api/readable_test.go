@@ -20,6 +20,7 @@ var outermostTypes = []any{
 	BatchAnswer{}, BulkRequest{}, BulkResult{}, Buyer{}, CancelKeyRequest{}, CancelShipmentRequest{}, ChangeRequest{}, ClearedWaitlist{},
 	ConfirmRequest{}, CountsAnswer{}, CountsRequest{}, EraseBuyerRequest{}, ErasedBuyer{}, Event{}, ExchangeRequest{},
 	Explanations{}, ExtendRequest{}, History{}, ImportResult{}, ImportSKU{}, ImportSummary{}, LateReturn{}, Moment{},
+	MovementsAnswer{}, MovementsRequest{},
 	MoveRequest{}, NodeList{}, Notes{}, Pages{}, PurchaseTokenBatchRequest{}, PurchaseTokenBatchResponse{}, PutSKURequest{},
 	PutTokenRequest{}, Readiness{}, ReenterRequest{}, ReleaseRequest{}, ReservationPage{}, ReserveBatchRequest{},
 	ReentryStatus{}, StoredBackup{}, ResetBuyers{}, RestockRequest{}, Restored{}, ReturnRequest{}, ReturnsFor{}, ReturnsForRequest{}, SKUList{}, SKUPage{},
