@@ -175,6 +175,9 @@ type ImportSummary struct {
 	Repeated int `json:"repeated,omitzero"`
 	// DatedToday is the number of deliveries that have only today's date. A count of today that is entered later includes them.
 	DatedToday int `json:"dated_today,omitzero"`
+	// ShipsOrders reports that the cluster has recorded the shipment of a single order, so that a count needs no statement about
+	// shipments. It is set only for a count that names an existing SKU, and is false in the CLI's summary of batches.
+	ShipsOrders bool `json:"ships_orders,omitzero"`
 	// SideEffects combines the side effects of all rows.
 	SideEffects *SideEffects `json:"side_effects,omitzero"`
 

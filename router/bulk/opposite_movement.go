@@ -92,6 +92,7 @@ func (m oppositeMovement) addTo(u *reversal) error {
 	if command.IsStaleUndo(anchor.Created, anchor.Counts) {
 		return countedAfterChangeError(u.change.SKU)
 	}
+	u.revertsMovement = true
 	sku := plan.State{Counts: anchor.Counts, InitialStockAt: api.Time(anchor.InitialStockAt)}
 	if !sku.Includes(at, m.originalDelta > 0) {
 		u.change.RevertedUnits -= m.originalDelta

@@ -20,12 +20,14 @@ type reversal struct {
 	earlierShortfall int64         // The shortfall that an earlier attempt of the undo has caused.
 
 	change plan.Change
+	// revertsMovement is also true if the stock on hand stays as it is, because it includes the movement and its undo.
+	revertsMovement bool
 }
 
 // changesSKU reports whether the undo has anything to revert.
 func (u *reversal) changesSKU() bool {
 	c := &u.change
-	return c.Policy != nil || c.Paused != nil || c.RevertedUnits != 0 || c.Delete
+	return c.Policy != nil || c.Paused != nil || c.RevertedUnits != 0 || c.Delete || u.revertsMovement
 }
 
 // isPartial reports whether the undo of a rejected SKU still changes something. stepErr is the rejection that the stored step

@@ -64,7 +64,7 @@ func TestCountIncludesLateMovement(t *testing.T) {
 			h.countMugs(30, h.moment())
 			change := tool.report(h, movedAt)
 			h.wantMugsOnHand("after the report", 30)
-			h.previewAndUndo(change, 0, 0, 1)
+			h.previewAndUndo(change, 1, 0, 0)
 			h.wantMugsOnHand("after the undo", 30)
 		})
 	}
@@ -92,18 +92,18 @@ func TestUndoOfInterruptedDatedImport(t *testing.T) {
 	h.countMugs(30, h.moment())
 	stalled := h.stallAt(stallPoint{allocator.KindAppendBulkEntry, outcomeEntry})
 	id, resume := h.startStalledImport(asDelivery+"&happened_at="+arrivedAt, "sku,on_hand\nmug,20\n", stalled)
-	h.previewAndUndo(api.BulkResult{ID: id}, 0, 0, 1)
+	h.previewAndUndo(api.BulkResult{ID: id}, 1, 0, 0)
 	resume()
 	h.wantMugsOnHand("after the undo", 30)
 }
 
-// TestUndoOfInterruptedDatedLoss is the same for a bulk change. Its undo would put units on sale that do not exist.
+// TestUndoOfInterruptedDatedLoss is the same for a bulk change. Its undo must not put units on sale that do not exist.
 func TestUndoOfInterruptedDatedLoss(t *testing.T) {
 	h := newHarness(t)
 	body := `{"skus":["mug"],"delta":-4,"happened_at":"` + h.moment() + `"}`
 	h.countMugs(6, h.moment())
 	resume := h.startStalledBulkChange(body, allocator.KindAppendBulkEntry, outcomeEntry)
-	h.previewAndUndo(keyedJob, 0, 0, 1)
+	h.previewAndUndo(keyedJob, 1, 0, 0)
 	resume()
 	h.wantMugsOnHand("after the undo", 6)
 }

@@ -186,6 +186,7 @@ func (h *harness) newRouter(dispatcher *shardrpc.Dispatcher, registry *prometheu
 // upgrade raises the rules of the ledgers, as their leaders do when a cluster starts with older data.
 func (h *harness) upgrade() {
 	h.shards.Upgrade()
+	h.members.cluster.Format = format.Newest
 }
 
 // createSKU creates a SKU directly through the router.

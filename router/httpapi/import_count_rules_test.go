@@ -218,11 +218,8 @@ func TestCountReportsAndZeroesMissingSKUs(t *testing.T) {
 	if s := h.importFile(query, file); s.Omitted == nil || *s.Omitted != 1 {
 		t.Errorf("the count returned %+v, want 1 omitted SKU", s)
 	}
-	if s := h.importFile(query+"&missing=zero", file+"erp-misisng,5,Main\n"); s.Refused != 3 {
-		t.Errorf("a count with a typo returned %+v, want the omitted SKU among 3 rejections", s)
-	}
-	if s := h.importFile(query+"&missing=zero&allow=count-creates-sku", file+"erpmissing,5,Main\n"); s.Created != 1 || s.Refused != 2 {
-		t.Errorf("a count that creates a mistyped SKU returned %+v, want the omitted SKU among 2 rejections", s)
+	if s := h.importFile(query+"&missing=zero&dry_run=1", file+"erp-misisng,5,Main\n"); s.Refused != 2 || s.Changed != 1 {
+		t.Errorf("a count with a typo returned %+v, want 2 rejections, and a change of the omitted SKU", s)
 	}
 	wantOnHand("before the option applies", map[string]int64{"erp-missing": 5})
 

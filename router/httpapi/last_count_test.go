@@ -62,7 +62,7 @@ func TestDeliveryWithOnlyADate(t *testing.T) {
 
 // TestDeliveryOfToday repeats and undoes deliveries whose day began before their SKUs were created.
 func TestDeliveryOfToday(t *testing.T) {
-	const query, file = "delivery=DN-1&time_zone=UTC&" + allowCounted, "sku,quantity,happened_at\nmug,20,2026-09-21\ndemo,1,2026-09-21\n"
+	const query, file = "delivery=DN-1&time_zone=UTC&same_day=after", "sku,quantity,happened_at\nmug,20,2026-09-21\ndemo,1,2026-09-21\n"
 	h := newHarness(t)
 	imported := h.importFile(query, file)
 	h.wantMugsOnHand("after the import", 30)

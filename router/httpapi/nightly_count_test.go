@@ -93,7 +93,7 @@ func TestShipmentOfAnOrderEndsShippingUnknown(t *testing.T) {
 	h.do("POST", "/v1/skus/demo/ship", `{"sold_before":"`+h.moment()+`"}`).wantStatus(http.StatusOK)
 	count().wantProblem(http.StatusConflict, "shipping-unknown")
 
-	h.do("POST", "/v1/reservations/"+h.sellUnits("demo", 1, "bob")+"/ship", "").wantStatus(http.StatusOK)
+	h.do("POST", h.sellUnits("demo", 1, "bob")+"/ship", "").wantStatus(http.StatusOK)
 	count().wantStatus(http.StatusOK)
 	h.importFile("existing=count&counted_at="+h.moment(), "sku,on_hand\ncap,3\n")
 	if mugs, caps := h.stockLevels("mug"), h.stockLevels("cap"); mugs.Available != 0 || caps.Available != 2 || caps.Committed != 1 {
@@ -111,8 +111,8 @@ func TestOrderThatLeavesAfterACountIsSubtractedOnce(t *testing.T) {
 		h.moment()
 		later := h.sellUnits("mug", 1, "bob")
 		h.moment()
-		h.do("POST", "/v1/reservations/"+later+"/ship", "").wantStatus(http.StatusOK)
-		h.do("POST", "/v1/reservations/"+order+"/"+action, "").wantStatus(http.StatusOK)
+		h.do("POST", later+"/ship", "").wantStatus(http.StatusOK)
+		h.do("POST", order+"/"+action, "").wantStatus(http.StatusOK)
 		h.importFile("existing=count&counted_at="+countedAt, "SKU,On hand,Committed\nmug,10,5\n")
 		if got := h.stockLevels("mug").Available; got != want {
 			t.Errorf("after %s, %d mugs are available, want %d", action, got, want)

@@ -108,15 +108,15 @@ func TestPutDefaults(t *testing.T) {
 func TestPatchSKU(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
-		// full has a non-default value for every field of PUT except on_hand, components and tracked, which have their
-		// own tests.
+		// full has a non-default value for every field of PUT except on_hand, counted_at, components and tracked, which
+		// have their own tests.
 		full := map[string]any{
 			"safety_stock": 5.0, "backorder_limit": 3.0, "expected_at": "2026-12-01T00:00:00.000Z", "low_at": 20.0, "max_per_reservation": 4.0, "max_per_buyer": 2.0, "default_ttl_seconds": 60.0, "max_ttl_seconds": 120.0,
 			"limit_group": "Tees", "max_hold_seconds": 900.0, "late_confirm": "reject", "sale_starts_at": "2026-11-27T18:00:00.000Z", "sale_ends_at": "2026-11-28T18:00:00.000Z", "watch": true, "require_token": true, "buyer_required": true,
 			"draw_seconds": 90.0, "metadata": map[string]any{"a": 1.0, "b": map[string]any{"c": "d", "e": 2.0}},
 		}
 		for name := range fieldNames(api.PutSKURequest{}) {
-			if _, ok := full[name]; !ok && name != "on_hand" && name != "components" && name != "tracked" {
+			if _, ok := full[name]; !ok && name != "on_hand" && name != "counted_at" && name != "components" && name != "tracked" {
 				t.Errorf("%s is not tested", name)
 			}
 		}
@@ -205,7 +205,7 @@ func TestGetSKU(t *testing.T) {
 	h.do("GET", "/v1/skus/none", "").wantProblem(http.StatusNotFound, "sku-not-found")
 	shown, taken := fieldNames(api.SKU{}), fieldNames(api.PutSKURequest{})
 	for name := range taken {
-		if !shown[name] {
+		if !shown[name] && !shown["last_"+name] {
 			t.Errorf("GET does not return %s, which PUT accepts", name)
 		}
 	}

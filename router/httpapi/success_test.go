@@ -63,6 +63,8 @@ var casesByWrite = map[string]writeCases{
 	"count":      skuCases(`/v1/skus/@/count {"counted":33,"counted_at":"$now"}`),
 	"counts_batch": skuCases(
 		`/v1/counts/batch {"counts":[{"sku":"@","idempotency_key":"k","counted":33,"counted_at":"$now"}]}`),
+	"movements_batch": skuCases(
+		`/v1/movements/batch {"movements":[{"op":"restock","sku":"@","idempotency_key":"k","quantity":1,"happened_at":"$now"}]}`),
 	"ship_sku":     skuCases(`/v1/skus/@/ship {"sold_before":"$now"}`),
 	"reset_buyer":  skuCases(`/v1/skus/@/buyers/ann`),
 	"reset_buyers": skuCases(`/v1/skus/@/buyers`),
