@@ -65,12 +65,12 @@ var rejectionsByOperation = map[string][]string{
 		"sku-paused", "ttl-limit-exceeded",
 	},
 	opReturn: {
-		"from-required", "idempotency-key-expired", "idempotency-key-reused", "lines-exceed-reservation",
+		"from-required", "idempotency-key-expired", "idempotency-key-required", "idempotency-key-reused", "lines-exceed-reservation",
 		"reservation-not-confirmed", "reservation-not-found", "return-period-over", "sku-has-components",
 		"sku-not-found", "sku-untracked",
 	},
 	opShip: {
-		"idempotency-key-expired", "idempotency-key-reused", "lines-exceed-reservation", "reservation-backordered",
+		"idempotency-key-expired", "idempotency-key-required", "idempotency-key-reused", "lines-exceed-reservation", "reservation-backordered",
 		"reservation-canceled", "reservation-not-confirmed", "reservation-not-found", "return-period-over",
 	},
 }
