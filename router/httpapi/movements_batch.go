@@ -2,6 +2,8 @@ package httpapi
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -47,8 +49,8 @@ func recordMovementBatch(c *call, body *api.MovementsRequest) error {
 		if outcome.Err == nil {
 			result.Replayed, result.Warning = outcome.Replayed, outcome.Warning
 		}
-		detail.addResult(&items[i], result)
 	}
+	detail.addResults(items, results)
 	return c.writeJSONOrFail(&api.MovementsAnswer{Results: results}, nil)
 }
 
@@ -95,26 +97,47 @@ func movementOf(item *api.Movement) router.Movement {
 	return m
 }
 
-// addResult records the SKUs that an item has changed, or may have changed.
-func (d *movementBatchAuditDetail) addResult(item *api.Movement, result *api.MovementResult) {
-	add := func(sku string, delta int64) {
+// skuMovements sums up the items of a batch that concern one SKU and were not rejected.
+type skuMovements struct {
+	delta             int64
+	hasNewItem        bool
+	hasUnknownOutcome bool
+}
+
+// addResults records each SKU that the batch has changed or may have changed, with the sum of its new movements.
+func (d *movementBatchAuditDetail) addResults(items []api.Movement, results []api.MovementResult) {
+	bySKU := make(map[string]skuMovements)
+	add := func(sku string, delta int64, result *api.MovementResult) {
+		sum := bySKU[sku]
 		switch {
 		case result.Problem != nil:
-			d.addWithUnknownOutcome(sku)
-		case result.Replayed:
-			d.add(sku)
-			d.markLastAsReplay()
+			sum.hasUnknownOutcome = true
+		case !result.Replayed:
+			sum.hasNewItem = true
+			sum.delta += delta
+		}
+		bySKU[sku] = sum
+	}
+	for i := range items {
+		switch item, result := &items[i], &results[i]; {
+		case result.Problem != nil && result.Problem.Code != problems.UnknownOutcome:
+			d.Rejected++
+		case item.Op == api.MovementMove:
+			add(item.SKU, -item.Quantity, result)
+			add(item.ToSKU, item.Quantity, result)
 		default:
-			d.addWithValues(sku, nil, map[string]int64{"delta": delta})
+			add(item.SKU, item.Quantity+item.Delta, result)
 		}
 	}
-	switch {
-	case result.Problem != nil && result.Problem.Code != problems.UnknownOutcome:
-		d.Rejected++
-	case item.Op == api.MovementMove:
-		add(item.SKU, -item.Quantity)
-		add(item.ToSKU, item.Quantity)
-	default:
-		add(item.SKU, item.Quantity+item.Delta)
+	for _, sku := range slices.Sorted(maps.Keys(bySKU)) {
+		switch sum := bySKU[sku]; {
+		case sum.hasUnknownOutcome:
+			d.addWithUnknownOutcome(sku)
+		case sum.hasNewItem:
+			d.addWithValues(sku, nil, map[string]int64{"delta": sum.delta})
+		default:
+			d.add(sku)
+			d.markLastAsReplay()
+		}
 	}
 }

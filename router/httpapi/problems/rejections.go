@@ -198,16 +198,6 @@ var rejectionDefinitions = []definition{
 		},
 	},
 	{
-		resultCode:     allocator.CodeKeyRequired,
-		detailTemplate: "This request has no idempotency key, and could be the retry of an earlier one, because the order has had a canceled shipment or a return.",
-		Explanation: api.Explanation{
-			Status: http.StatusBadRequest,
-			Title:  "Idempotency key required",
-			What:   "A shipment without a key follows a canceled shipment, or a return without a key follows a return of the same kind and would take further units. If the request is a retry, it would apply twice.",
-			Do:     "If the request is new, send it with an idempotency key, such as the number of the shipment or the refund. If it is a retry, drop it.",
-		},
-	},
-	{
 		resultCode:     allocator.CodeReturnSourceRequired,
 		fieldPointer:   "/from",
 		detailTemplate: "Units of SKU {sku} have shipped, and the return does not say whether they came back.",
@@ -216,6 +206,16 @@ var rejectionDefinitions = []definition{
 			Title:  "Return source required",
 			What:   "The return has no from field, and could take units that have shipped. If it was meant to cancel the order, those units would go on sale while the buyer has them.",
 			Do:     `Set the from field to "shipped" for goods that came back, or to "unshipped" to cancel units that never left. You can retry with the same key.`,
+		},
+	},
+	{
+		resultCode:     allocator.CodeKeyRequired,
+		detailTemplate: "This request has no idempotency key, and could be the retry of an earlier one, because the order has had a canceled shipment or a return.",
+		Explanation: api.Explanation{
+			Status: http.StatusBadRequest,
+			Title:  "Idempotency key required",
+			What:   "A shipment without a key follows a canceled shipment, or a return without a key follows a return of the same kind and would take further units. If the request is a retry, it would apply twice.",
+			Do:     "If the request is new, send it with an idempotency key, such as the number of the shipment or the refund. If it is a retry, drop it.",
 		},
 	},
 	{
