@@ -59,6 +59,9 @@ has found changes after the backup, and no gap. The command cannot notice that t
 newest file is absent or shortened, so compare the end that it prints with your own
 records. Your own list does not move that end, and closes no gap.
 
+Stock changes get new idempotency keys. Do not let a feed or an import send them
+again, because they would apply twice.
+
 If the command is interrupted, run it again with the same files. It applies nothing
 twice. On a terminal, it first shows a preview and asks for confirmation.`,
 		Example: "  stockade reenter stockade.backup events.jsonl --dry-run\n" +

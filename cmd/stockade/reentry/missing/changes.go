@@ -18,7 +18,7 @@ type Changes struct {
 	Backup raftfsm.BackupHeader
 	// Orders lists the orders that the backup lacks or has in an older state, in the order of their confirmation.
 	Orders []Order
-	// StockChanges lists the restocks and adjustments, oldest first.
+	// StockChanges lists the restocks and adjustments that have changed the stock, oldest first.
 	StockChanges []StockChange
 	// Erasures lists each erased buyer once. No order in Orders has such a buyer.
 	Erasures []Erasure
@@ -141,6 +141,8 @@ type Listed struct {
 	Origin Origin   `json:"origin"`
 	Kind   Kind     `json:"kind"`
 	At     api.Time `json:"at,omitzero"`
+	// CountedAt is the time to give to the initial stock of a missing SKU. It is set for KindCreate, unless the SKU was empty.
+	CountedAt api.Time `json:"counted_at,omitzero"`
 	// Since is the start of a gap, which lasts until At, or without an end if At is zero. After is the last line before the gap,
 	// or nil if the backup precedes it.
 	Since api.Time `json:"since,omitzero"`

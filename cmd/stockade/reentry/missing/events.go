@@ -199,9 +199,7 @@ func (c *collector) addSKUEvent(origin Origin, id EventID, e *api.Event) error {
 		c.addSettings(id, e)
 	}
 	kind := stockEventKinds[e.Type]
-	// If the backup has the source's half of a move, the restored cluster completes the move.
-	isArrivalOfMove := kind == KindMove && e.Data.Change > 0
-	if err != nil || kind == "" || isArrivalOfMove {
+	if err != nil || kind == "" {
 		return err
 	}
 	return c.addStockChange(StockChange{

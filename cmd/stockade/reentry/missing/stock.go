@@ -9,6 +9,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/wording"
 	"stockade/raftfsm/events"
+	"stockade/router/api"
 )
 
 // afterAllEvents is the position of a total that a shop has stated.
@@ -32,17 +33,27 @@ func (c *collector) addStockChange(change StockChange) error {
 
 func (c *collector) finishStockChanges() {
 	predicates := c.describeSettingsEvents()
-	for _, change := range c.stockChanges {
-		if change.canBeRepeated() {
-			c.result.StockChanges = append(c.result.StockChanges, change)
+	for _, change := range findAbsorbedMovements(c.stockChanges) {
+		if change.changesNothing() {
 			continue
 		}
-		listed := Listed{Origin: change.Origin, Kind: change.Kind, At: change.At, SKUs: []string{change.SKU}, Description: change.describe()}
-		if predicate, ok := predicates[change.ID]; ok && change.Kind == KindUpdate {
-			listed.Description = change.SKU + " " + predicate
+		if change.canBeRepeated() {
+			c.result.StockChanges = append(c.result.StockChanges, change.StockChange)
+			continue
 		}
-		if change.Kind == KindMove && checkSKU(change.Reference) == nil {
-			listed.SKUs = append(listed.SKUs, change.Reference)
+		listed := Listed{Origin: change.Origin, Kind: change.Kind, At: change.At, SKUs: []string{change.SKU}}
+		switch change.Kind {
+		case KindCount:
+			listed.Description = fmt.Sprintf("an inventory count changed the stock of %s by %+d", change.SKU, change.Units)
+		case KindMove:
+			change.describeMove(&listed)
+		case KindCreate:
+			c.describeCreation(&change.StockChange, &listed)
+		case KindDelete:
+			listed.Description = change.SKU + " was deleted"
+		default:
+			listed.Description = change.SKU + " " + cmp.Or(predicates[change.ID],
+				"was changed, paused or resumed: a list does not say which, so check your records")
 		}
 		c.list(listed)
 	}
@@ -51,19 +62,42 @@ func (c *collector) finishStockChanges() {
 	})
 }
 
-// describe returns the description of a change that cannot be repeated.
-func (s *StockChange) describe() string {
-	switch s.Kind {
-	case KindCount:
-		return fmt.Sprintf("an inventory count changed the stock of %s by %+d", s.SKU, s.Units)
-	case KindMove:
-		return fmt.Sprintf("%s moved from %s to %s", countUnits(max(s.Units, -s.Units)), s.SKU, cmp.Or(s.Reference, "another SKU"))
-	case KindCreate:
-		return fmt.Sprintf("%s was created with %s", s.SKU, countUnits(s.Units))
-	case KindDelete:
-		return s.SKU + " was deleted"
+// describeMove says how to repeat a move, or the half of it that has changed the stock. The time makes the cluster record the
+// change even if it causes a shortfall, and lets a count from the outage include it.
+func (s *sourceChange) describeMove(listed *Listed) {
+	units, target := max(s.Units, -s.Units), cmp.Or(s.Reference, "another SKU")
+	var targets []string
+	if checkSKU(s.Reference) == nil {
+		targets = []string{s.Reference}
 	}
-	return s.SKU + " was changed, paused or resumed: a list does not say which, so check your records"
+	var advice string
+	switch {
+	case s.isAbsorbed:
+		listed.SKUs = targets
+		advice = fmt.Sprintf(", but the stock of %s already reflected that: only adjust %s with --delta %d", s.SKU, target, units)
+	case s.isAbsorbedByTarget:
+		advice = fmt.Sprintf(", but the stock of %s already reflected that: only adjust %s with --delta %d --allow-negative", target, s.SKU, -units)
+	default:
+		listed.SKUs = append(listed.SKUs, targets...)
+		advice = ": repeat the move with"
+	}
+	at := "now"
+	if s.At != 0 {
+		at = s.At.String()
+	}
+	listed.Description = fmt.Sprintf("%s moved from %s to %s%s --happened-at %s", countUnits(units), s.SKU, target, advice, at)
+}
+
+// describeCreation says how to create a SKU again. Without a time, its initial stock would absorb the deliveries that the
+// re-entry repeats. A repeated movement has the time at which it was recorded, so it follows a count from just before the creation.
+//
+// An empty SKU gets no time, because it absorbs nothing. A count would also absorb the earlier losses that are reported late.
+func (c *collector) describeCreation(creation *StockChange, listed *Listed) {
+	listed.Description = fmt.Sprintf("%s was created with %s: create it with --on-hand %d", creation.SKU, countUnits(creation.Units), creation.Units)
+	if creation.Units != 0 {
+		listed.CountedAt = cmp.Or(creation.At, api.Time(c.backup.header.EarliestLogTime())) - 1
+		listed.Description += " --counted-at " + listed.CountedAt.String()
+	}
 }
 
 func countUnits(n int64) string { return wording.Count(n, "unit") }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"stockade/router/api"
 )
 
 func TestEachStockChangeCountsOnce(t *testing.T) {
@@ -72,9 +74,13 @@ func TestListedChangeNamesItsSKUsAndUnits(t *testing.T) {
 		wantSKUs     []string
 	}{
 		{`"change":"count","units":-2,"reference":"cap"`, "an inventory count changed the stock of tee by -2", []string{"tee"}},
-		{`"change":"move","units":-2,"reference":"cap"`, "2 units moved from tee to cap", []string{"tee", "cap"}},
-		{`"change":"move","units":-2`, "2 units moved from tee to another SKU", []string{"tee"}},
-		{`"change":"create","units":2`, "tee was created with 2 units", []string{"tee"}},
+		{`"change":"move","units":-2,"reference":"cap"`, "2 units moved from tee to cap: repeat the move with --happened-at now", []string{"tee", "cap"}},
+		{`"change":"move","units":-2`, "2 units moved from tee to another SKU: repeat the move with --happened-at now", []string{"tee"}},
+		{`"change":"create","units":2,"at":"2027-02-01T10:00:00Z"`,
+			"tee was created with 2 units: create it with --on-hand 2 --counted-at 2027-02-01T09:59:59.999Z", []string{"tee"}},
+		{`"change":"create","units":2`, "tee was created with 2 units: create it with --on-hand 2 --counted-at " +
+			api.Time(backupTime-1).String(), []string{"tee"}},
+		{`"change":"create"`, "tee was created with 0 units: create it with --on-hand 0", []string{"tee"}},
 		{`"change":"delete"`, "tee was deleted", []string{"tee"}},
 	} {
 		changes, err := f.read(t, `{"sku":"tee",`+c.fields+`}`)
