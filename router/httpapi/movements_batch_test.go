@@ -79,7 +79,7 @@ func TestAuditLogSumsTheMovementsOfASKU(t *testing.T) {
 	body := movementsBody(h.moment(),
 		`"op":"adjust","sku":"mug","idempotency_key":"1","delta":-1,"reason":"till"`, `"op":"move","sku":"mug","idempotency_key":"1","quantity":2,"to_sku":"demo"`)
 	h.do("POST", "/v1/movements/batch", body, "Request-Id: feed").wantStatus(http.StatusOK)
-	if got := describeValues(h.auditEntry("feed", "mug")); !strings.Contains(got, `{"delta":-3}`) {
+	if got := describeValues(h.auditEntry("feed", "mug")); !strings.Contains(got, "{delta:-3}") {
 		t.Errorf("the audit log has %s for the mugs, want a delta of -3", got)
 	}
 }
