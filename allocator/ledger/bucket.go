@@ -77,9 +77,6 @@ type bucket struct {
 
 	emptiedByRemovalAt allocator.Millis // See allocator.BucketReport.EmptiedByRemovalAt.
 
-	// createdEmpty means that the SKU was created without units and without a count. Only the anchor knows it, since format 13.
-	createdEmpty bool
-
 	created allocator.Millis
 	updated allocator.Millis
 
@@ -88,6 +85,9 @@ type bucket struct {
 	metadataRef        uint32
 	movementLogRef     uint32
 	backorderQueuesRef uint32
+
+	// createdEmptyOrCounted means that the creation has brought no units of an unknown time. Only the anchor knows it, since format 13.
+	createdEmptyOrCounted bool
 
 	isAnchor bool
 	nameLen  uint8

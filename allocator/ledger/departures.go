@@ -60,6 +60,11 @@ func (l *departureLog) prune(now allocator.Millis) {
 	}
 }
 
+func (l *departureLog) estimateMemory() int64 {
+	const departureSize = 32
+	return int64(len(*l)) * departureSize
+}
+
 // UnitsDepartedSince returns for each SKU the units that this shard sold before the SKU's time, and that were shipped or
 // canceled after that time.
 func (s *persistentState) UnitsDepartedSince(skus []allocator.SKU, times []allocator.Millis) []allocator.Quantity {

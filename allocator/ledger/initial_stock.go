@@ -16,8 +16,8 @@ import "stockade/allocator"
 // recordInitialCount stores what a command that creates a SKU says about its initial stock. It leaves the chain of counts
 // empty, so that the undo of an import can still delete the SKU.
 func (s *State) recordInitialCount(bucketNo uint32, cmd *allocator.PutSKU) {
+	s.stock.edit(bucketNo).createdEmptyOrCounted = s.usesRules13() && (cmd.OnHand == 0 || cmd.CountedAt != 0)
 	if cmd.CountedAt == 0 {
-		s.stock.edit(bucketNo).createdEmpty = cmd.OnHand == 0 && s.usesRules13()
 		return
 	}
 	at := s.timeOrLogTime(cmd.CountedAt)
@@ -27,7 +27,7 @@ func (s *State) recordInitialCount(bucketNo uint32, cmd *allocator.PutSKU) {
 
 // initialStockAt returns allocator.BucketReport.InitialStockAt.
 func (s *persistentState) initialStockAt(b *bucket) allocator.Millis {
-	if !s.usesRules13() || !b.isAnchor || b.createdEmpty || b.lastTimedCountAt != 0 || b.lastUntimedCountAt != 0 {
+	if !s.usesRules13() || !b.isAnchor || b.createdEmptyOrCounted || b.lastTimedCountAt != 0 || b.lastUntimedCountAt != 0 {
 		return 0
 	}
 	return b.created

@@ -211,12 +211,12 @@ func (s *State) returnMovedUnitsToSource(bucketNo uint32, m *allocator.Message) 
 
 // onMovedUnitsReceived records at the anchor of the target SKU that units have arrived from another SKU.
 func (s *State) onMovedUnitsReceived(bucketNo uint32, m movement, from allocator.SKU, backAt allocator.Millis) {
-	s.recordStockMovement(allocator.EventStockMoved, bucketNo, m, string(from))
 	if backAt == 0 {
 		s.capOverdueAllocations(bucketNo, m.units)
 	} else {
 		s.allocations.add(allocation{bucket: bucketNo, moveBackAt: backAt, units: m.units, sourceSKU: from.Clone()})
 	}
+	s.recordStockMovement(allocator.EventStockMoved, bucketNo, m, string(from))
 }
 
 // endAllocation moves the units of an allocation back to the source SKU, as far as they are available and in stock

@@ -20,7 +20,8 @@ func TestStructSizes(t *testing.T) {
 		size uintptr
 	}{
 		{records.Receipt{}, 56}, {records.LineProgress{}, 32},
-		{records.Record{}, 64}, {records.RecordLine{}, 12}, {bucket{}, 624}, {transferFlow{}, 40}, {buyerCounter{}, 40}, {outboxEntry{}, 24},
+		{records.Record{}, 64}, {records.RecordLine{}, 12}, {bucket{}, 624}, {transferFlow{}, 40}, {buyerCounter{}, 40}, {outboxEntry{}, 32},
+		{departure{}, 32},
 	} {
 		typ := reflect.TypeOf(c.of)
 		if typ.Size() != c.size {

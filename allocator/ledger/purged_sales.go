@@ -48,7 +48,7 @@ func (s *State) shipWithoutReceipt(cmd *allocator.Ship) (final bool) {
 		b.purgedCommitted -= l.Quantity
 		b.purgedShipped += l.Quantity
 		s.noteShipmentOfOrder(bucketNo)
-		s.logDeparture(departure{bucket: bucketNo, units: l.Quantity, leftAt: cmd.At})
+		s.logDeparture(departure{bucket: bucketNo, units: l.Quantity, soldAt: s.records.Receipts.PurgedSalesUntil, leftAt: cmd.At})
 		s.stock.markShipped(bucketNo, accountCommitted, l.Quantity)
 		s.reportShippedChangeToAnchor(bucketNo, cmd.At)
 	}

@@ -4,8 +4,8 @@ import "stockade/allocator"
 
 // A client sends two kinds of command. A request, such as a reservation, is validated when it arrives. A report
 // describes a physical event that has already happened: a shipment or its cancellation, a return, a restock, an
-// adjustment, a dated move or an inventory count. A report is true no matter when it arrives. The following rules apply from format
-// 5 on:
+// adjustment, a dated move or an inventory count. A report is true no matter when it arrives. The following rules
+// apply from format 5 on:
 //   - The idempotency key of a successful command is retained for the return window, so that the command never
 //     takes effect twice (see package records).
 //   - A report is accepted even if its key is older than the retention period. A rejected report is not stored,

@@ -208,7 +208,7 @@ func (r snapshotReader) readBucketV3Fields(b *bucket) {
 	b.reportedAlertLevel = stockAlertLevel(r.U8())
 	flags := r.Bits(5)
 	b.clientReportsShipments = flags&1 != 0
-	b.createdEmpty = flags&16 != 0
+	b.createdEmptyOrCounted = flags&16 != 0
 	if flags&2 != 0 {
 		b.lastFutureCount = futureCount{statedAt: r.readTime("stated count time"), recordedAt: r.readTime("count time")}
 		r.Check(b.lastFutureCount.statedAt != 0, "bad bucket")

@@ -120,7 +120,7 @@ func (v *View) writeStock(w *container.SnapshotWriter) {
 			w.Buf = append(w.Buf, byte(b.reportedAlertLevel))
 			hasFutureCount := b.lastFutureCount != futureCount{}
 			hasPauseTimes := b.lastPauseOrResume.PausedAt != 0
-			w.Bits(b.clientReportsShipments, hasFutureCount, b.emptiedByRemovalAt != 0, hasPauseTimes, b.createdEmpty)
+			w.Bits(b.clientReportsShipments, hasFutureCount, b.emptiedByRemovalAt != 0, hasPauseTimes, b.createdEmptyOrCounted)
 			if hasFutureCount {
 				w.Uint64s(uint64(b.lastFutureCount.statedAt), uint64(b.lastFutureCount.recordedAt))
 			}

@@ -64,13 +64,12 @@ func (s *State) extendCountChain(bucketNo uint32, before allocator.CountState, k
 	}
 }
 
-// preventUndoIfInEarlierStock runs for every movement. If the stock from before the last count included the movement, the
-// state that an undo of that count would restore is outdated: it would apply the movement twice.
+// preventUndoIfInEarlierStock runs for every movement. If an earlier count or the initial stock included the movement, the
+// state that an undo would restore is outdated: it would apply the movement twice.
 func (s *State) preventUndoIfInEarlierStock(bucketNo uint32, m movement) {
 	b := s.stock.at(bucketNo)
 	isInPreviousCount := s.includedInLastCount(bucketNo, m.at) && m.at <= b.previousTimedCountAt
-	isAfterFirstCount := b.countChain != 0 && b.previousTimedCountAt == 0
-	isInInitialStock := s.usesRules13() && isAfterFirstCount && !b.createdEmpty && m.arrivedBefore(b.created)
+	isInInitialStock := s.usesRules13() && b.countChain != 0 && !b.createdEmptyOrCounted && m.arrivedBefore(b.created)
 	if isInPreviousCount || isInInitialStock {
 		chain := b.countState().ChainAfter(allocator.Key{})
 		s.stock.edit(bucketNo).countChain = chain
