@@ -321,6 +321,12 @@ var codeCases = []struct {
 	{allocator.CodeSalesNotStopped, "re-enter an order", func(s *shardFixture) allocator.Command {
 		return &allocator.ReenterOrder{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
 	}},
+	{allocator.CodeKeyRequired, "ship again after a canceled shipment", func(s *shardFixture) allocator.Command {
+		id := s.sell(s.createSKU("a", 5, unrestrictedPolicy()), 1, 0)
+		s.mustApply(&allocator.Ship{ID: id})
+		s.mustApply(&allocator.CancelShipment{Key: s.nextKey(), ID: id})
+		return &allocator.Ship{ID: id}
+	}},
 	{allocator.CodeSKUOnSale, "delete", func(s *shardFixture) allocator.Command {
 		return &allocator.DeleteSKU{SKU: s.createSKU("a", 5, unrestrictedPolicy())}
 	}},

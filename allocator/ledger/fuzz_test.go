@@ -141,6 +141,20 @@ func sampleCommands() []allocator.Command {
 		&allocator.SetPaused{SKU: "a", Paused: true, Job: 8},
 		&allocator.SetPaused{SKU: "a", Paused: true, StoppedSince: 5},
 		&allocator.SetPaused{SKU: "a", Paused: true, IfMatch: 7, Job: 8, StoppedSince: allocator.MaxLogTime},
+		&allocator.PutSKU{SKU: "a", HasOnHand: true, CountedAt: 1},
+		&allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: -3, CountedAt: allocator.MaxLogTime, PlannedAbsent: true},
+		&allocator.Restock{Key: allocator.Key{3}, SKU: "a", Quantity: 1, FormerKey: allocator.Key{4}},
+		&allocator.Restock{Key: allocator.Key{3}, SKU: "a", Quantity: 1, At: 8, KeyTime: 9, FormerKey: allocator.Key{15: 4}},
+		&allocator.Adjust{SKU: "a", Delta: 5, At: 7, FirstUndoAttemptAt: 9, OriginalSentAt: 8},
+		&allocator.Adjust{
+			SKU: "a", Delta: -5, At: 7, FirstUndoAttemptAt: 9, OriginalSentAt: 8, AllowNegative: true,
+			ClusterAvailable: allocator.ClusterAvailable{SKU: "a"},
+		},
+		&allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, At: 8},
+		&allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, At: 8, KeyTime: 9, ClusterAvailable: allocator.ClusterAvailable{SKU: "a"}},
+		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{
+			{Kind: allocator.MessageStockMovedAt, SKU: "a", Quantity: 2, SourceSKU: "b", ReservationSeqOrTime: 8},
+		}},
 		&allocator.ClearWaitlist{Key: allocator.Key{3}, SKU: "a"},
 		&allocator.ClearWaitlist{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5, SKU: "a", CanceledBefore: 6},
 		&allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, KeyTime: 9},
@@ -247,6 +261,10 @@ func TestAppendLeft(t *testing.T) {
 		{&allocator.Adjust{SKU: "a", Delta: -5, At: 3}, &allocator.Adjust{SKU: "a", Delta: -5, At: 3, ClusterAvailable: left}},
 		{&allocator.Adjust{SKU: "a", Delta: -5}, &allocator.Adjust{SKU: "a", Delta: -5, ClusterAvailable: left}},
 		{&allocator.InventoryCount{SKU: "a", At: 3}, &allocator.InventoryCount{SKU: "a", At: 3, ClusterAvailable: left}},
+		{
+			&allocator.MoveStock{SKU: "a", To: "b", Quantity: 5, At: 3},
+			&allocator.MoveStock{SKU: "a", To: "b", Quantity: 5, At: 3, ClusterAvailable: left},
+		},
 	} {
 		if got, want := left.AppendTo(c.short.AppendTo(nil)), c.final.AppendTo(nil); !bytes.Equal(got, want) {
 			t.Errorf("appending the stock to %T gave %x, want %x", c.short, got, want)
@@ -326,6 +344,9 @@ func TestInvalidCommandsAreRejected(t *testing.T) {
 		"negative restock":      &allocator.Restock{Key: allocator.Key{1}, SKU: "a", Quantity: -5},
 		"empty adjustment":      &allocator.Adjust{SKU: "a"},
 		"large adjustment":      &allocator.Adjust{SKU: "a", Delta: -allocator.MaxQuantity - 1},
+		"count without units":   put(func(c *allocator.PutSKU) { c.CountedAt = 1 }),
+		"dated allocation":      &allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, At: 1, BackAt: 1000},
+		"original without undo": &allocator.Adjust{SKU: "a", Delta: 1, At: 1, KeyTime: 1, OriginalSentAt: 1},
 		"no messages":           &allocator.TransferIn{FirstSeq: 1},
 		"message zero":          &allocator.TransferIn{Messages: transferMessages("a", 1)},
 		"message of no units":   &allocator.TransferIn{FirstSeq: 1, Messages: transferMessages("a", 0)},
@@ -342,6 +363,7 @@ func FuzzApply(f *testing.F) {
 	seedCommands(f)
 	images := [][]byte{
 		sampleSnapshot(f, format.Newest), sampleSnapshot(f, format.OldestReleased), sampleFormat5Snapshot(f), sampleResetSnapshot(f),
+		sampleDatedStockSnapshot(f),
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if ledger.ValidateCommand(data) != nil {
@@ -435,6 +457,18 @@ func sampleResetSnapshot(t testing.TB) []byte {
 	s.sell(a, 1, 2)
 	s.mustApply(&allocator.ResetBuyerCounts{Key: s.nextKey(), SKU: a})
 	s.mustApply(&allocator.Exchange{Key: s.nextKey(), ID: old, Lines: []allocator.Line{{SKU: a, Quantity: 1}}})
+	return snapshotBytes(t, s.Freeze())
+}
+
+// sampleDatedStockSnapshot returns a snapshot with a SKU that was created with a count, a departure, and a dated move in transit.
+func sampleDatedStockSnapshot(t testing.TB) []byte {
+	s := newFixture(t)
+	a := skuAnchoredAt("a", 0)
+	s.mustApply(&allocator.PutSKU{SKU: a, HasOnHand: true, OnHand: 50, CountedAt: 1, Policy: unrestrictedPolicy()})
+	order := s.sell(a, 3, 1)
+	s.begin(s.LogTime() + 1)
+	s.mustApply(&allocator.Ship{ID: order})
+	s.mustApply(&allocator.MoveStock{Key: s.nextKey(), SKU: a, To: skuAnchoredAt("b", 1), Quantity: 2, At: 2})
 	return snapshotBytes(t, s.Freeze())
 }
 
@@ -589,6 +623,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(sampleSnapshot(f, format.OldestReleased))
 	f.Add(sampleFormat5Snapshot(f))
 	f.Add(sampleResetSnapshot(f))
+	f.Add(sampleDatedStockSnapshot(f))
 	f.Add(snapshotBytes(f, newFixture(f).Freeze()))
 	f.Add(snapshot[:len(snapshot)/2])
 	f.Fuzz(func(t *testing.T, data []byte) { checkRestore(t, data) })
@@ -601,6 +636,7 @@ func TestRestoreDamage(t *testing.T) {
 	checkCorruptedSnapshots(t, sampleSnapshot(t, format.OldestReleased))
 	checkCorruptedSnapshots(t, sampleFormat5Snapshot(t))
 	checkCorruptedSnapshots(t, sampleResetSnapshot(t))
+	checkCorruptedSnapshots(t, sampleDatedStockSnapshot(t))
 }
 
 func checkCorruptedSnapshots(t *testing.T, snapshot []byte) {

@@ -118,7 +118,7 @@ func runCartLifeCycle(t *testing.T, n int, purgeRecord bool) {
 	c.mustApply(&allocator.Ship{ID: id})
 	canceled := c.mustApply(&allocator.CancelShipment{Key: c.nextKey(), ID: id, Lines: all(2)})
 	expectLines(t, "shipped after the cancellation", canceled.Reservation.Shipped, all(3))
-	expectLines(t, "shipped", c.mustApply(&allocator.Ship{ID: id}).Reservation.Shipped, all(5))
+	expectLines(t, "shipped", c.mustApply(&allocator.Ship{Key: c.nextKey(), ID: id}).Reservation.Shipped, all(5))
 	returned := c.mustApply(&allocator.Return{Key: c.nextKey(), ID: id, Lines: all(2), AllowPurged: true, From: allocator.FromShipped})
 	expectLines(t, "returned", returned.Reservation.Returned, all(2))
 	c.restartFromSnapshot()

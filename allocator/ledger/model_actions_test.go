@@ -228,6 +228,7 @@ func (w *modelCluster) returnUnits() {
 	c := &allocator.Return{Key: w.newKey(), Fingerprint: allocator.Fingerprint(w.pick(2, "body")), ID: id, Lines: w.drawPartOfReservation(id)}
 	if w.pick(2, "late") > 0 {
 		c.AllowPurged = true
+		c.WithoutClientKey = w.pick(2, "unkeyed") > 0
 		w.drawReturnOptions(c)
 	}
 	w.keyedCommands = append(w.keyedCommands, c)
@@ -448,12 +449,15 @@ func (w *modelCluster) drawPut(sku allocator.SKU, create bool) *allocator.PutSKU
 		c.Policy.DrawLength = w.drawDuration("drawLength")
 	}
 	if create {
-		c.OnHand = allocator.Quantity(rapid.SampledFrom([]int{60, 400, 10, 1}).Draw(w.T, "onHand"))
+		c.OnHand = allocator.Quantity(rapid.SampledFrom([]int{60, 400, 10, 1, 0}).Draw(w.T, "onHand"))
 		c.OnHand = w.sometimesMaxQuantity(c.OnHand)
 		c.Paused = w.pick(16, "beginsPaused") == 15
 	}
 	if b := m.buckets[sku]; w.pick(12, "composed") == 11 || b != nil && b.Policy.IsBundle && w.pick(4, "still") > 0 {
 		c.Policy.IsBundle, c.Policy.SafetyStock, c.Policy.BackorderLimit, c.OnHand = true, 0, 0, 0
+	}
+	if create && !c.Policy.IsBundle && m.usesRules13() {
+		c.CountedAt = w.drawEventTime(w.anchor(sku))
 	}
 	if w.pick(2, "metadata") > 0 {
 		c.Metadata = []byte(`{"colour":"red"}`)

@@ -34,6 +34,7 @@ func sameReport(a, b *allocator.BucketReport) bool {
 		a.InitialAndRestocked == b.InitialAndRestocked && a.NetAdjustment == b.NetAdjustment && a.Shipped == b.Shipped && a.ShippedElsewhere == b.ShippedElsewhere && a.CountCorrection == b.CountCorrection && a.NotInWarehouse == b.NotInWarehouse && a.WaitlistEntries == b.WaitlistEntries && a.ShipmentsReported == b.ShipmentsReported && a.Available == b.Available &&
 		a.Reserved == b.Reserved && a.Committed == b.Committed && a.SafetyStock == b.SafetyStock &&
 		slices.Equal(a.Flows, b.Flows) && slices.Equal(a.Outbox, b.Outbox) && slices.Equal(a.ReceivedAllocations, b.ReceivedAllocations) && bytes.Equal(a.Metadata, b.Metadata) &&
+		a.InitialStockAt == b.InitialStockAt && a.ShipsOrders == b.ShipsOrders &&
 		a.Counts == b.Counts && a.EmptiedByRemovalAt == b.EmptiedByRemovalAt && slices.Equal(a.GrantedAllocations, b.GrantedAllocations) &&
 		sameVector(a.TransferVector, b.TransferVector) && a.LogTime == b.LogTime && a.AppliedCommands == b.AppliedCommands && a.StateHash == b.StateHash && a.DemandRate == b.DemandRate && a.RequestedUnits == b.RequestedUnits
 }

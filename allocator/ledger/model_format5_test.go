@@ -222,7 +222,7 @@ func (m *model) recordStockMovement(b *modelBucket, units allocator.Quantity, at
 		}
 		b.removeEmptyAllocations()
 	}
-	if m.includedInLastCount(b, at) {
+	if m.includedInLastCount(b, at) || permanent && units > 0 && at != 0 && at < m.initialStockAt(b) {
 		m.applyCountCorrection(b, -units)
 	}
 }

@@ -31,11 +31,40 @@ func (m *model) moveStock(c *allocator.MoveStock) allocator.Result {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.To}
 	case to.Policy.IsBundle:
 		return bundleRejection(c.To)
+	case c.At != 0:
+		return m.recordDatedMove(b, to, c)
 	case c.Quantity > b.Available+b.setAsideUnits-b.NotInWarehouse:
 		return b.notEnoughInStockResult(c.Quantity)
 	}
 	b.releaseSetAsideUnits()
 	m.moveUnitsToSKU(b, to, c.Quantity, c.BackAt)
+	b.deductMovedBack(c)
+	return b.result()
+}
+
+// recordDatedMove applies a move that has already happened. It is a loss at the source, and a delivery at the target.
+func (m *model) recordDatedMove(from, to *modelBucket, c *allocator.MoveStock) allocator.Result {
+	if r, needed := from.needsUnitsOfOtherShards(-c.Quantity, c.ClusterAvailable); needed && !m.includedInLastCount(from, c.At) {
+		return r
+	}
+	m.recordRemoval(from, c.Quantity, c.At)
+	from.deductMovedBack(c)
+	to.NetAdjustment += c.Quantity
+	to.Available += c.Quantity
+	if to.IsAnchor {
+		m.recordStockMovement(to, c.Quantity, c.At, true)
+	} else {
+		peer := allocator.AnchorShard(to.SKU, m.cfg.Shards)
+		m.takeForTransfer(to, peer, c.Quantity)
+		m.send(int(peer), modelMessage{
+			kind: allocator.MessageStockMovedAt, sku: to.SKU, name: to.SKU, qty: c.Quantity, from: from.SKU, ticket: uint64(m.effectiveTime(c.At)),
+		})
+	}
+	return m.finishCorrection(from)
+}
+
+// deductMovedBack reduces the allocations that a move has paid back.
+func (b *modelBucket) deductMovedBack(c *allocator.MoveStock) {
 	units := c.Quantity
 	for i := range b.ReceivedAllocations {
 		if l := &b.ReceivedAllocations[i]; l.SourceSKU == c.To {
@@ -44,7 +73,6 @@ func (m *model) moveStock(c *allocator.MoveStock) allocator.Result {
 		}
 	}
 	b.removeEmptyAllocations()
-	return b.result()
 }
 
 // resolveMoveTarget returns this shard's bucket of the SKU that receives a move, or nil if that SKU does not exist.
@@ -150,7 +178,7 @@ func (w *modelCluster) drawKnownPolicy(sku allocator.SKU) (p allocator.Policy, o
 	return p, true
 }
 
-// move moves units to another SKU, usually as an allocation with a due time.
+// move moves units to another SKU, usually as an allocation with a due time, or as a report with its own time.
 func (w *modelCluster) move() {
 	c := &allocator.MoveStock{Key: w.newKey(), SKU: w.drawSKU(), To: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(12, "quantity"))}
 	if c.To == c.SKU {
@@ -162,6 +190,12 @@ func (w *modelCluster) move() {
 		return
 	}
 	c.BackAt = allocator.Millis(rapid.SampledFrom([]int{2000, 1000, 0}).Draw(w.T, "backAt"))
+	if w.shards[w.anchor(c.SKU)].model.usesRules13() {
+		c.At = w.drawEventTime(w.anchor(c.SKU))
+	}
+	if c.At != 0 {
+		c.BackAt = 0
+	}
 	c.ClusterAvailable, c.ReplayOnly = w.drawClusterAvailable(c.SKU), w.pick(8, "repeat") == 7
 	w.keyedCommands = append(w.keyedCommands, c)
 	w.applyAndCheck(w.anchor(c.SKU), c)

@@ -90,14 +90,33 @@ func (m *model) recordLoss(b *modelBucket, c *allocator.Adjust) allocator.Result
 	if r, needed := b.needsUnitsOfOtherShards(c.Delta, c.ClusterAvailable); needed && !m.includedInLastCount(b, c.At) {
 		return r
 	}
-	if m.includedInLastCount(b, c.At) { // No unit is taken off sale. recordStockMovement reverses this change.
-		b.Available += c.Delta
-		b.NetAdjustment += c.Delta
-	} else {
-		m.takeLoss(b, -c.Delta)
-	}
-	m.recordStockMovement(b, c.Delta, c.At, true)
+	m.recordRemoval(b, -c.Delta, c.At)
 	return m.finishCorrection(b)
+}
+
+// recordRemoval records that units have left the shelf, whether or not they were available.
+func (m *model) recordRemoval(b *modelBucket, units allocator.Quantity, at allocator.Millis) {
+	if m.includedInLastCount(b, at) { // No unit is taken off sale. recordStockMovement reverses this change.
+		b.Available -= units
+		b.NetAdjustment -= units
+	} else {
+		m.takeLoss(b, units)
+	}
+	m.recordStockMovement(b, -units, at, true)
+}
+
+// initialStockAt returns the time before which incoming units are part of a SKU's initial stock, or zero (docs/guides/stock.md).
+func (m *model) initialStockAt(b *modelBucket) allocator.Millis {
+	if m.usesRules13() && b.hasUndatedStock {
+		return b.Created
+	}
+	return 0
+}
+
+// mayRepeatReturn reports whether a return without a key would take shipped units after an earlier return of shipped units
+// (docs/reference/fulfillment.md).
+func (h *modelReservation) mayRepeatReturn(shipped map[allocator.SKU]allocator.Quantity) bool {
+	return h.m.usesRules13() && len(h.toLines(shipped)) > 0 && len(h.toLines(h.returnedShipped)) > 0
 }
 
 // takeLoss records a loss that may exceed the available units. The rest becomes a shortfall (docs/guides/stock.md).

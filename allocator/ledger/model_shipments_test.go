@@ -91,6 +91,9 @@ func (m *model) applyReturn(c *allocator.Return, got allocator.Result) allocator
 	if refusal != nil {
 		return show(*refusal)
 	}
+	if c.WithoutClientKey && h.mayRepeatReturn(shipped) {
+		return show(allocator.Result{Code: allocator.CodeKeyRequired})
+	}
 	m.returnSelectedUnits(h, unshipped, shipped, c)
 	return show(allocator.Result{})
 }
@@ -295,7 +298,7 @@ func (m *model) shipWithoutReceipt(c *allocator.Ship, got allocator.Result) allo
 		}
 		b := m.buckets[l.SKU]
 		b.markShipped(l.Quantity)
-		b.ShipmentsReported = true
+		b.ShipmentsReported, m.shipsOrders = true, m.usesRules13()
 		m.reportShippedUnits(b, c.At)
 	}
 	return allocator.Result{Reservation: allocator.Reservation{ID: c.ID, Status: allocator.StatusConfirmed}}
@@ -311,7 +314,7 @@ func (m *model) ensureReceiptsEnabled() {
 func (m *model) shipLine(h *modelReservation, sku allocator.SKU, qty allocator.Quantity, at allocator.Millis) {
 	b := m.buckets[h.modelSKU(sku)]
 	b.markShipped(qty)
-	b.ShipmentsReported = true
+	b.ShipmentsReported, m.shipsOrders = true, m.usesRules13()
 	h.shipped[sku] += qty
 	h.shippedAt = m.now
 	m.capBackorderedAfterShipment(h, sku, quantityOf(h.Lines, sku)-h.netShipped(sku))
@@ -405,6 +408,9 @@ func (m *model) applyInventoryCount(c *allocator.InventoryCount, got allocator.R
 	}
 	if c.At != 0 {
 		m.recordCountTime(b, c.At)
+	}
+	if c.At != 0 || m.usesRules6() { // Older rules keep no trace of a count without a time.
+		b.hasUndatedStock = false
 	}
 	m.applyCountCorrection(b, change)
 	return m.finishCorrection(b)

@@ -74,6 +74,10 @@ func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 	if p.Incarnation != 0 {
 		m.broadcastPolicy(c.SKU)
 	}
+	if c.CountedAt != 0 {
+		m.recordCountTime(b, c.CountedAt)
+	}
+	b.hasUndatedStock = c.CountedAt == 0 && (c.OnHand != 0 || !m.usesRules13()) // Older rules do not record an empty creation.
 	b.InitialAndRestocked, b.cameIn = onHand, onHand
 	b.SafetyStock = p.SafetyStock
 	b.Available = onHand - p.SafetyStock
@@ -387,6 +391,9 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 	case msg.Kind == allocator.MessageStockMoved:
 		b.ShippedElsewhere -= msg.Quantity
 		m.onMovedUnitsReceived(b, msg.Quantity, msg.SourceSKU, msg.BackAt)
+	case msg.Kind == allocator.MessageStockMovedAt && !b.Policy.Deleted:
+		b.ShippedElsewhere -= msg.Quantity
+		m.recordStockMovement(b, msg.Quantity, allocator.Millis(msg.ReservationSeqOrTime), true)
 	case msg.Kind == allocator.MessageReturnedUnits && !b.Policy.Deleted:
 		b.ShippedElsewhere -= msg.Quantity
 		m.recordStockMovement(b, msg.Quantity, allocator.Millis(msg.ReservationSeqOrTime), false)
@@ -474,6 +481,7 @@ func (m *model) report(sku allocator.SKU) allocator.BucketReport {
 		if m.usesRules6() && b.IsAnchor {
 			r.Counts = allocator.CountState{Correction: b.CountCorrection, TimedAt: b.lastCountAt}
 		}
+		r.InitialStockAt = m.initialStockAt(b)
 		r.UsesFormat5Rules, r.ShortfallSinceFormat5 = m.format5Since != 0, b.shortfall()
 		for peer := range allocator.ShardID(m.cfg.Shards) {
 			if f := (allocator.TransferFlow{Peer: peer, Sent: b.sent[peer], Acked: b.acked[peer], Received: b.received[peer]}); f.Sent+f.Received > 0 {
@@ -483,6 +491,7 @@ func (m *model) report(sku allocator.SKU) allocator.BucketReport {
 		r.Outbox = m.inTransit(sku)
 	}
 	r.Shard, r.ActiveShards = m.cfg.Shard, m.cfg.Shards
+	r.ShipsOrders = m.shipsOrders
 	r.TransferVector, r.LogTime, r.AppliedCommands = m.vector, m.now, m.applied
 	return r
 }

@@ -48,6 +48,9 @@ type modelBucket struct {
 	// surplusMayStay is set by the upgrade to format 6, which does not itself send any units to the anchor. The model
 	// follows the implementation in which later command does that.
 	surplusMayStay bool
+
+	// hasUndatedStock means that the SKU was created with units but without a count time, and has not been counted since.
+	hasUndatedStock bool
 }
 
 // modelReservation is a reservation together with its internal state.
@@ -134,6 +137,7 @@ type model struct {
 	vector                  allocator.TransferVector
 	applied                 uint64
 	stats                   allocator.Stats // Only the cumulative counters.
+	shipsOrders             bool
 
 	actualAvailable func(allocator.SKU) allocator.Quantity // Reads the implementation. See surplusMayStay.
 }
@@ -364,6 +368,7 @@ type modelOp struct {
 	returnsStock bool // The result contains the stock levels.
 	fromShipped  bool // The command returns shipped units, which may become possible later.
 	replayOnly   bool // The command may replay a stored result, but stores none.
+	isDatedMove  bool
 }
 
 func newModelOp(c allocator.Command, k allocator.Key, b allocator.Fingerprint) modelOp {
@@ -383,6 +388,7 @@ func newModelOp(c allocator.Command, k allocator.Key, b allocator.Fingerprint) m
 		r.sku, r.returnsStock = c.SKU, c.AllowNegative
 	case *allocator.MoveStock:
 		r.sku, r.replayOnly = c.SKU, c.ReplayOnly
+		r.returnsStock, r.isDatedMove = c.At != 0, c.At != 0
 	case *allocator.InventoryCount:
 		r.returnsStock = true
 		r.sku, r.replayOnly = c.SKU, c.ReplayOnly
@@ -449,7 +455,7 @@ func (m *model) applyIdempotently(k modelOp, got allocator.Result, do func() all
 	default:
 		keep = len(r.Shortages) == 0 && !k.replayOnly
 	}
-	keep = keep && (r.Code == allocator.CodeOK || m.format5Since == 0 || !reportsPhysicalEvent[k.kind])
+	keep = keep && (r.Code == allocator.CodeOK || m.format5Since == 0 || !reportsPhysicalEvent[k.kind] && !k.isDatedMove)
 	if keep && k.key != (allocator.Key{}) {
 		rec := &modelRecord{kind: k.kind, body: k.body, result: r}
 		rec.result.At = m.now

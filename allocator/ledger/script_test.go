@@ -97,6 +97,8 @@ type script struct {
 	shards         map[int]*State
 	numShards      int
 	currentShard   int // The shard that the current line addresses.
+
+	countUndos map[string]allocator.CountUndo // By the key of the count.
 }
 
 // run runs the lines of a block and returns their output. Each output line is preceded by a line break.

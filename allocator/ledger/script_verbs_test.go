@@ -22,7 +22,7 @@ func init() {
 		"begin":   (*script).begin,   // stamp
 		"restart": (*script).restart,
 		"split":   (*script).split,
-		"bucket":  (*script).bucket,           // SKU [last_pause]
+		"bucket":  (*script).bucket,           // SKU [last_pause] [initial]
 		"get":     (*script).get,              // #id [late]
 		"place":   (*script).waitlistPosition, // SKU #id of=
 		"open":    (*script).search,           // SKU preorders=
@@ -34,6 +34,9 @@ func init() {
 		"crowd":   (*script).fillPage,    // SKU
 		"deliver": (*script).deliver,     // to= [lost] [unacknowledged]
 		"balance": (*script).balance,     // SKU
+
+		"committed": (*script).committedAt,   // SKU at=
+		"shipping":  (*script).shipmentState, // SKU
 	}
 	for verb, command := range scriptCommands {
 		scriptVerbs[verb] = func(sc *script, a *arguments) string { return sc.apply(command(sc, a)) }
@@ -94,12 +97,12 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 			Bundles: a.line("bundle"), RemovedLines: a.line("remove"), Lines: a.lines(),
 		}
 	},
-	"return": func(sc *script, a *arguments) allocator.Command { // #id key= body= [late] [writeoff] from= keytime= buyer= at= SKU=quantity...
+	"return": func(sc *script, a *arguments) allocator.Command { // #id key= body= [late] [writeoff] [keyless] from= keytime= buyer= at= SKU=quantity...
 		c := &allocator.Return{
 			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), ID: a.id(sc),
 			AllowPurged: a.flag("late"), KeyTime: allocator.Millis(a.number("keytime")), Buyer: key16(a.text("buyer")),
 			WriteOff: a.flag("writeoff"), From: map[string]allocator.ReturnSource{"shipped": allocator.FromShipped, "unshipped": allocator.FromUnshipped}[a.text("from")],
-			At: allocator.Millis(a.number("at")),
+			At: allocator.Millis(a.number("at")), WithoutClientKey: a.flag("keyless"),
 		}
 		c.Lines = a.lines()
 		return c
@@ -120,10 +123,15 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 		return &allocator.ShipSoldBefore{Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), Before: allocator.Millis(a.number("before")), At: allocator.Millis(a.number("at"))}
 	},
 	"counted": func(sc *script, a *arguments) allocator.Command { // SKU key= n= at= or booked=
+		before := sc.state().BriefBucketReport(allocator.SKU(a.bare[0])).Counts
+		sc.countUndos[a.text("key")] = allocator.CountUndo{IfChain: before.ChainAfter(key16(a.text("key"))), Restore: before}
 		return &allocator.InventoryCount{
 			Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), Counted: allocator.Quantity(a.number("n")), At: allocator.Millis(a.number("at")),
 			Booked: allocator.Quantity(a.number("booked")), ClusterAvailable: a.left(),
 		}
+	},
+	"uncount": func(sc *script, a *arguments) allocator.Command { // SKU of=key
+		return &allocator.InventoryCount{SKU: allocator.SKU(a.bare[0]), Undo: sc.countUndos[a.text("of")]}
 	},
 	"count": func(sc *script, a *arguments) allocator.Command { // SKU buyer= group= [reset] key= body=
 		return &allocator.CountBuyerUnits{
@@ -147,16 +155,18 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 			HasOnHand: create, OnHand: allocator.Quantity(a.number("on_hand")), IfNoneMatch: a.flag("none-match"),
 			IfMatch: uint64(a.number("match")), Policy: a.policy(), Metadata: []byte(a.text("metadata")),
 			PlannedVersion: uint64(a.number("planned")), PlannedAbsent: a.flag("absent"), OnlyIfChanged: a.flag("if-changed"),
+			CountedAt: allocator.Millis(a.number("counted_at")),
 		}
 	},
 	"delete": func(sc *script, a *arguments) allocator.Command {
 		return &allocator.DeleteSKU{SKU: allocator.SKU(a.bare[0])}
 	},
-	"move": func(sc *script, a *arguments) allocator.Command { // SKU key= to= n= back_at=
+	"move": func(sc *script, a *arguments) allocator.Command { // SKU key= to= n= back_at= at= left=
 		to := allocator.SKU(a.text("to"))
 		return &allocator.MoveStock{
 			Key: key16(a.text("key")), SKU: allocator.SKU(a.bare[0]), To: to, Policy: sc.shards[int(allocator.AnchorShard(to, sc.numShards))].FullBucketReport(to).Policy,
 			Quantity: allocator.Quantity(a.number("n")), BackAt: allocator.Millis(a.number("back_at")), KeyTime: allocator.Millis(a.number("keytime")),
+			At: allocator.Millis(a.number("at")), ClusterAvailable: a.left(),
 		}
 	},
 	"pause": func(sc *script, a *arguments) allocator.Command { // SKU match= job= stopped=
@@ -171,14 +181,19 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 			PlannedVersion: uint64(a.number("planned")),
 		}
 	},
-	"restock": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at=
-		return &allocator.Restock{Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Quantity: allocator.Quantity(a.number("n")), At: allocator.Millis(a.number("at")), KeyTime: allocator.Millis(a.number("keytime"))}
+	"restock": func(sc *script, a *arguments) allocator.Command { // SKU key= former= body= n= at=
+		return &allocator.Restock{
+			Key: key16(a.text("key")), FormerKey: key16(a.text("former")), Fingerprint: allocator.Fingerprint(a.number("body")),
+			SKU: allocator.SKU(a.bare[0]), Quantity: allocator.Quantity(a.number("n")),
+			At: allocator.Millis(a.number("at")), KeyTime: allocator.Millis(a.number("keytime")),
+		}
 	},
-	"adjust": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at= left= undo_since= [negative]
+	"adjust": func(sc *script, a *arguments) allocator.Command { // SKU key= body= n= at= left= undo_since= original_sent= [negative]
 		return &allocator.Adjust{
 			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")), SKU: allocator.SKU(a.bare[0]), Delta: allocator.Quantity(a.number("n")),
 			Reason: "counted", ClusterAvailable: a.left(), KeyTime: allocator.Millis(a.number("keytime")), At: allocator.Millis(a.number("at")),
 			FirstUndoAttemptAt: allocator.Millis(a.number("undo_since")), AllowNegative: a.flag("negative"),
+			OriginalSentAt: allocator.Millis(a.number("original_sent")),
 		}
 	},
 	"seal": func(_ *script, a *arguments) allocator.Command { // SKU key= since=
@@ -253,6 +268,7 @@ func (sc *script) state() *State { return sc.shards[sc.currentShard] }
 
 func (sc *script) cluster(a *arguments) string {
 	sc.numShards = max(1, int(a.number("shards")))
+	sc.countUndos = map[string]allocator.CountUndo{}
 	for i := range sc.numShards {
 		cfg := Config{
 			Shard: allocator.ShardID(i), Shards: sc.numShards, InUse: int(a.number("in_use")),
@@ -409,6 +425,9 @@ func (sc *script) bucket(a *arguments) string {
 	if a.flag("last_pause") {
 		text += fmt.Sprintf(" last_pause={Version:%d Job:%d}", r.LastPauseOrResume.Version, r.LastPauseOrResume.Job)
 	}
+	if a.flag("initial") {
+		text += fmt.Sprintf(" initial_stock_at=%d counted_at=%d chain=%t", r.InitialStockAt, r.Counts.TimedAt, r.Counts.Chain != 0)
+	}
 	if a.flag("pause_times") {
 		text += fmt.Sprintf(" paused_at=%d closed_since=%d", r.LastPauseOrResume.PausedAt, r.LastPauseOrResume.ClosedSince)
 	}
@@ -440,6 +459,19 @@ func (sc *script) stock(a *arguments) string {
 	return printStock(sc.state().stockLevelsOf(sc.state().stock.at(bucketNo)))
 }
 
+// committedAt prints the units of a SKU that were committed in the shard at a time.
+func (sc *script) committedAt(a *arguments) string {
+	sku, at := allocator.SKU(a.bare[0]), allocator.Millis(a.number("at"))
+	departed := sc.state().UnitsDepartedSince([]allocator.SKU{sku}, []allocator.Millis{at})[0]
+	return fmt.Sprintf("unshipped=%d departed=%d", sc.state().UnshippedUnitsSoldBefore(sku, at), departed)
+}
+
+func (sc *script) shipmentState(a *arguments) string {
+	sku := allocator.SKU(a.bare[0])
+	state, report := sc.state().ShipmentState(sku), sc.state().BriefBucketReport(sku)
+	return fmt.Sprintf("reported=%t ships_orders=%t", state.ShipmentsReported, report.ShipsOrders)
+}
+
 func (sc *script) allocations(a *arguments) string {
 	text := "loans:"
 	for _, l := range sc.state().Allocations(allocator.SKU(a.bare[0]), allocator.MaxLogTime) {
@@ -454,6 +486,7 @@ var eventNames = map[allocator.EventKind]string{
 	allocator.EventRestocked: "restocked", allocator.EventAdjusted: "adjusted", allocator.EventSKUShipped: "sku shipped", allocator.EventStockCounted: "counted", allocator.EventShipped: "shipped",
 	allocator.EventShippedAfterPurge: "shipped late", allocator.EventPreorderReady: "ready", allocator.EventSKUChanged: "sku changed",
 	allocator.EventShipmentCanceled: "shipment canceled", allocator.EventShippedByTime: "shipped by time",
+	allocator.EventStockMoved: "moved",
 }
 
 func (sc *script) events(*arguments) string {

@@ -129,9 +129,8 @@ type simOrder struct {
 	changedSinceCheck bool       // An action has changed the order since the previous step.
 	filled            bool       // The order has received its last backordered unit.
 
-	exchanged         bool
-	shippedWithoutKey bool
-	cancellation      *physicalEvent // The latest canceled shipment, if any.
+	exchanged    bool
+	cancellation *physicalEvent // The latest canceled shipment, if any.
 }
 
 func (o *simOrder) id() allocator.ReservationID { return o.ids[len(o.ids)-1] }
@@ -387,9 +386,8 @@ func (h *warehouse) shipUnits(o *simOrder, box unitsBySKU) *physicalEvent {
 	whole := o.sold["mug"] == 0 && slices.Equal(box.lines(), o.unshipped().lines()) && !h.hasUnreportedEvents(o) && h.readReservation(o).Backordered == nil
 	o.shipped.add(box, 1)
 	c := &allocator.Ship{Key: h.nextKey(), KeyTime: h.now, ID: o.id(), Lines: box.lines(), At: h.now}
-	if whole && h.rnd.IntN(2) == 0 {
+	if whole && o.cancellation == nil && h.rnd.IntN(2) == 0 {
 		c = &allocator.Ship{ID: o.id(), At: h.now}
-		o.shippedWithoutKey = true
 	}
 	f := &physicalEvent{simCommand: simCommand{description: fmt.Sprintf("%s leaves: %v", o.name, box.lines()), shard: o.shard, cmd: c}, order: o, shelfChange: box.negated(), committedChange: box.negated()}
 	h.recordEvent(f)

@@ -6,6 +6,7 @@ package ledger_test
 
 import (
 	"fmt"
+	"slices"
 
 	"stockade/allocator"
 )
@@ -29,10 +30,9 @@ func (h *warehouse) mustReport(f *physicalEvent) {
 	}
 }
 
-// drawSaleToCancel picks a sale that matches, and reports all its events. It skips sales with a shipment that has no
-// key, because a retry of that shipment would ship the units again.
+// drawSaleToCancel picks a sale that matches, and reports all its events.
 func (h *warehouse) drawSaleToCancel(fits func(*simOrder) bool) *simOrder {
-	o := h.drawSale(func(o *simOrder) bool { return !o.shippedWithoutKey && fits(o) })
+	o := h.drawSale(fits)
 	if o == nil {
 		return nil
 	}
@@ -116,4 +116,8 @@ func (h *warehouse) checkExcessiveCancellation(o *simOrder) {
 			lines, r.Code, o.shipped.lines())
 	}
 	h.checkUnchanged("an excessive cancellation", before)
+}
+
+func (h *warehouse) hasCanceledShipment(id allocator.ReservationID) bool {
+	return slices.ContainsFunc(h.sales, func(o *simOrder) bool { return o.id() == id && o.cancellation != nil })
 }

@@ -14,8 +14,9 @@ package ledger_test
 //   - A retry of an accepted command changes nothing.
 //
 // warehouse_actions_test.go contains the actions, warehouse_backorder_test.go the backorders and waitlists,
-// warehouse_product_test.go the limit groups and exchanges, warehouse_shipments_test.go the canceled shipments, and
-// warehouse_catalog_test.go the untracked SKU and the large carts.
+// warehouse_product_test.go the limit groups and exchanges, warehouse_shipments_test.go the canceled shipments,
+// warehouse_catalog_test.go the untracked SKU and the large carts, and warehouse_paperwork_test.go the creations, the
+// dated moves and the undos.
 
 import (
 	"bytes"
@@ -87,6 +88,7 @@ type physicalEvent struct {
 	simCommand
 	order           *simOrder
 	isCount         bool
+	isUndo          bool       // The event reverts a movement that was entered by mistake.
 	shelfChange     unitsBySKU // The change of the units on the shelf. For an inventory count, the counted units.
 	committedChange unitsBySKU // The change of the committed units.
 	reported        bool
@@ -110,6 +112,8 @@ type warehouse struct {
 	sharesLimit     bool // The outlet and shirt SKUs share one limit.
 	backorderLimits unitsBySKU
 	readyEvents     map[allocator.ReservationID]int // The number of ready events of each reservation.
+
+	undatedStockAt map[allocator.SKU]allocator.Millis // When a SKU was created with units that had no time.
 
 	offeredAt map[allocator.ReservationID]allocator.Millis // The time of each waitlist offer.
 	sales     []*simOrder                                  // The confirmed orders, in the order of confirmation.
@@ -145,8 +149,8 @@ func TestDays(t *testing.T) {
 func newWarehouse(t testing.TB, seed uint64, shards int) *warehouse {
 	h := &warehouse{
 		TB: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, uint64(shards))), now: 1_800_000_000_000,
-		offeredAt: map[allocator.ReservationID]allocator.Millis{},
-		shelf:     unitsBySKU{}, committed: unitsBySKU{}, buyerLimits: unitsBySKU{}, backorderLimits: unitsBySKU{}, readyEvents: map[allocator.ReservationID]int{}, bought: map[buyerAndSKU]allocator.Quantity{},
+		offeredAt: map[allocator.ReservationID]allocator.Millis{}, undatedStockAt: map[allocator.SKU]allocator.Millis{},
+		shelf: unitsBySKU{}, committed: unitsBySKU{}, buyerLimits: unitsBySKU{}, backorderLimits: unitsBySKU{}, readyEvents: map[allocator.ReservationID]int{}, bought: map[buyerAndSKU]allocator.Quantity{},
 	}
 	for i := range shards {
 		s := ledgertest.New(t, ledger.Config{Shard: allocator.ShardID(i), Shards: shards})
@@ -156,16 +160,7 @@ func newWarehouse(t testing.TB, seed uint64, shards int) *warehouse {
 	for i := range h.shards {
 		h.apply(i, &allocator.SetReturnWindow{Window: returnWindow})
 	}
-	for _, sku := range warehouseSKUs {
-		h.shelf[sku] = 10
-		c := &allocator.PutSKU{Key: h.nextKey(), SKU: sku, Policy: h.policy(sku), HasOnHand: true, OnHand: 10}
-		if sku == "outlet" && h.rnd.IntN(4) == 0 { // The previous system had wrong books.
-			c.OnHand = -3
-		}
-		creation := simCommand{fmt.Sprintf("the first %d %s", c.OnHand, sku), h.anchor(sku), c, h.now}
-		h.events = append(h.events, &physicalEvent{simCommand: creation, shelfChange: unitsBySKU{sku: c.OnHand}})
-		h.mustReport(h.events[len(h.events)-1])
-	}
+	h.createSKUsOfRunningWarehouse()
 	h.createPostage()
 	h.createParts()
 	return h
@@ -178,6 +173,7 @@ func (h *warehouse) step() {
 		h.shipParcel, h.shipParcel, h.shipParcel, h.shipBeforeConfirm, h.shipTruck, h.returnShipped, h.returnShipped, h.cancelUnshipped, h.damageSoldUnits,
 		h.restock, h.restock, h.adjust, h.loseUnits, h.countRandomShelf, h.move, h.changeBuyerLimit, h.pause, h.fillRecordPages, h.restart, h.changeBackorderLimit, h.joinWaitlist,
 		h.exchange, h.exchange, h.toggleLimitGroup, h.receiveUndelivered, h.voidLabel, h.changePostageStock,
+		h.carryUnits, h.carryUnits, h.enterMovementByMistake,
 		h.reportSomeEvents, h.reportSomeEvents, h.reportSomeEvents, h.retryAccepted, h.retryAccepted, h.retryAccepted, h.retryAccepted,
 	}
 	// The seed decides how busy the warehouse is.
@@ -277,7 +273,7 @@ func (h *warehouse) checkStockLevels() {
 }
 
 // expectedOnHand returns the last reported count of a SKU plus the reported movements since, and the time of that
-// count.
+// count. Until the first count, initial units without a time include the earlier arrivals.
 func (h *warehouse) expectedOnHand(sku allocator.SKU) (onHand allocator.Quantity, since allocator.Millis) {
 	for _, f := range h.events {
 		if _, affectsSKU := f.shelfChange[sku]; f.reported && f.isCount && affectsSKU {
@@ -285,7 +281,9 @@ func (h *warehouse) expectedOnHand(sku allocator.SKU) (onHand allocator.Quantity
 		}
 	}
 	for _, f := range h.events {
-		if f.reported && !f.isCount && f.at > since {
+		isArrival := (f.shelfChange[sku] > 0) != f.isUndo
+		isInInitialStock := since == 0 && isArrival && f.at < h.undatedStockAt[sku]
+		if f.reported && !f.isCount && f.at > since && !isInInitialStock {
 			onHand += f.shelfChange[sku]
 		}
 	}
@@ -320,14 +318,20 @@ func (h *warehouse) recordEvent(f *physicalEvent) {
 
 // report sends the command for an event. A rejected report may be accepted later. For example, damaged units cannot
 // be removed while buyers have reserved all units. An adjustment from before the last count must be accepted,
-// because the count has already removed the units. So must an adjustment that allows negative stock.
+// because the count has already removed the units. So must an adjustment that allows negative stock, and a move.
 func (h *warehouse) report(f *physicalEvent) {
+	move, isMove := f.cmd.(*allocator.MoveStock)
+	if isMove {
+		move.Policy = h.shards[h.anchor(move.To)].FullBucketReport(move.To).Policy
+	}
 	if r := h.submit(f.description, f.shard, f.cmd); r.Code == allocator.CodeOK {
 		f.reported = true
 		if f.order != nil {
 			f.order.changedSinceCheck = true
 		}
 		h.committed.add(f.committedChange, 1)
+	} else if isMove {
+		h.failf(string(move.SKU), "%s: the move was rejected with %v, want success", f.description, r.Code)
 	} else if c, ok := f.cmd.(*allocator.Adjust); ok {
 		if _, since := h.expectedOnHand(c.SKU); f.at <= since || c.AllowNegative {
 			h.failf(string(c.SKU), "%s: the adjustment was rejected with %v, want success", f.description, r.Code)
@@ -375,7 +379,11 @@ func (h *warehouse) retryAccepted() {
 	r := h.submit("again: "+d.description, d.shard, d.cmd)
 	h.checkUnchanged(d.description, before)
 	over := allocator.CodeReturnPeriodOver
-	switch d.cmd.(type) {
+	switch c := d.cmd.(type) {
+	case *allocator.Ship:
+		if c.Key == (allocator.Key{}) && h.hasCanceledShipment(c.ID) { // The retry cannot be told from a new shipment.
+			return
+		}
 	case *allocator.Cancel, *allocator.Extend, *allocator.Change: // The reservation may have been purged.
 		return
 	case *allocator.Confirm: // All units may have been returned.
