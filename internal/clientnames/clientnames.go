@@ -59,6 +59,7 @@ var goMethods = map[string][]string{
 	"adjust":                {"Stock.Adjust"},
 	"count":                 {"Stock.Count", "Stock.CountByBooked"},
 	"move":                  {"Stock.Move"},
+	"movements_batch":       {"Stock.RecordMovements"},
 	"audit":                 {"Stock.Audit"},
 	"reset_buyers":          {"Stock.ResetBuyers"},
 	"clear_waitlist":        {"Stock.ClearWaitlist"},

@@ -39,6 +39,7 @@ const (
 	BuyerLimitExceeded     Code = "buyer-limit-exceeded"
 	BuyerRequired          Code = "buyer-required"
 	FromRequired           Code = "from-required"
+	IdempotencyKeyRequired Code = "idempotency-key-required"
 	IdempotencyKeyReused   Code = "idempotency-key-reused"
 	SKUHasComponents       Code = "sku-has-components"
 	InsufficientStock      Code = "insufficient-stock"

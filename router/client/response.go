@@ -48,6 +48,8 @@ func hasRequiredFields(document any) bool {
 		return d != nil && d.ID != "" && d.Status != ""
 	case *batchResponse:
 		return len(d.Results) > 0
+	case *api.MovementsAnswer:
+		return len(d.Results) > 0
 	case *api.Availability:
 		return d != nil && d.SKU != "" && d.Status != ""
 	case *api.Admission:

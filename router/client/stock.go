@@ -48,7 +48,8 @@ func (s *Stock) Audit(ctx context.Context, sku string) (*api.Audit, error) {
 	return get[api.Audit](ctx, s.c, "audit", skuPath(sku)+"/audit")
 }
 
-// Create creates a SKU. It fails with [PreconditionFailed] if the SKU already exists.
+// Create creates a SKU. It fails with [PreconditionFailed] if the SKU already exists. If you know when r.OnHand was
+// counted, set r.CountedAt.
 //
 // If r.Tracked points to false, the SKU never sells out. Restocks, adjustments, inventory counts and moves of such a
 // SKU fail with [SKUUntracked].
@@ -114,7 +115,8 @@ func (s *Stock) CountByBooked(ctx context.Context, key, sku string, r api.CountR
 	return s.postSKUOperation(ctx, "count", key, sku, &r)
 }
 
-// Move moves units from a SKU to r.ToSKU, whose stock is counted separately.
+// Move moves units from a SKU to r.ToSKU, whose stock is counted separately. For a move that has already happened, set
+// r.HappenedAt. The move is then recorded even if it causes a shortfall.
 func (s *Stock) Move(ctx context.Context, key, sku string, r api.MoveRequest) (*api.SKUVersion, error) {
 	return s.postSKUOperation(ctx, "move", key, sku, &r)
 }

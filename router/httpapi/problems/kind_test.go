@@ -21,14 +21,14 @@ func TestEveryCodeHasItsKind(t *testing.T) {
 			sale-start-dropped sales-not-stopped shipping-unknown sku-exists sku-has-components sku-is-component sku-on-sale
 			sku-tracking-fixed sku-untracked waitlist-full rules-dropped
 			interrupted-draw missing-orders old-waitlist similar-limit-group sold-units start-in-past unknown-exclusion
-			all-skus changed-since-export count-creates-sku may-be-counted similar-sku`,
+			all-skus changed-since-export count-creates-sku empties-catalog may-be-counted similar-sku`,
 		api.KindTemporary: `backup-incomplete deadline-exceeded memory-full not-live not-ready overloaded rate-limited
 			shard-unavailable sku-paused stock-unreachable`,
 		api.KindUnknown: `internal-error outcome-unknown`,
 		api.KindInvalid: `backup-damaged booked-too-high buyer-required cross-origin-refused events-compacted forbidden
-			from-required idempotency-key-expired idempotency-key-reused invalid-request lines-exceed-reservation
-			method-not-allowed node-not-found path-not-found sku-not-found token-not-found ttl-limit-exceeded
-			unauthorized`,
+			from-required idempotency-key-expired idempotency-key-required idempotency-key-reused invalid-request
+			lines-exceed-reservation method-not-allowed node-not-found path-not-found sku-not-found token-not-found
+			ttl-limit-exceeded unauthorized`,
 	}
 	for i := range definitions {
 		def := &definitions[i]

@@ -1757,11 +1757,11 @@ class Stockade extends Client
      *
      * - The bulk change updated a policy field, and someone changed that field again afterward.
      * - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
-     * - The bulk change added or removed units without `happened_at`, and the SKU has been counted since.
+     * - The bulk change added or removed units, the SKU has been counted since, and either the change or the count had
+     *   no time.
      * - The SKU was deleted and created again.
      *
-     * The undo of a movement with `happened_at` changes `on_hand` only if no count includes that movement. A later
-     * count with `booked` leaves such a SKU unchanged too.
+     * The undo of a movement with `happened_at` changes `on_hand` only if no count includes that movement.
      *
      * An undo removes added units even if buyers have taken some of them. Those units become a shortfall, which the
      * response reports in `shortfall`. Pre-orders that are ready stay ready, so check `ready_preorder_skus`.
