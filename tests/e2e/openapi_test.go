@@ -126,6 +126,7 @@ func TestResponsesMatchOpenAPI(t *testing.T) {
 	c.checkBatches()
 	c.checkLateConfirm()
 	c.checkStockMovements()
+	c.checkDatedMovements()
 	c.checkLists()
 	c.checkLookupsAndImports()
 	c.checkBulkChanges()
@@ -519,9 +520,13 @@ func (c *openAPIChecker) checkWarehouseEvents() {
 	c.expect(400, "lines-exceed-reservation", cancelShipment, order, oneLine, "Idempotency-Key: void-again")
 	c.expect(404, "reservation-not-found", cancelShipment, unknownReservationID, now, "Idempotency-Key: void")
 
-	c.expect(200, "", ship, order, "")
+	c.expect(400, "idempotency-key-required", ship, order, "")
+	shipAgain := `{"actions":[{"op":"ship","id":"` + order + `"}]}`
+	c.expectItemStatuses(c.expect(200, "", "POST /v1/actions/batch", "", shipAgain), 400)
+	c.expect(200, "", ship, order, "", "Idempotency-Key: second-parcel")
 	c.expect(409, "sku-untracked", returnUnits, order, fmt.Sprintf(returnInto, "postage", now[1:]), "Idempotency-Key: refund")
 	c.expect(200, "", returnUnits, order, fmt.Sprintf(returnInto, "oversold", now[1:]), "Idempotency-Key: refund")
+	c.expect(400, "idempotency-key-required", returnUnits, order, `{"from":"shipped"}`)
 	c.expect(409, "below-reserved", adjust, "voided", `{"delta":-11,"reason":"lost"}`, "Idempotency-Key: lost")
 	c.expect(200, "", adjust, "voided", `{"delta":-11,"reason":"lost","allow_negative":true}`, "Idempotency-Key: lost-anyway")
 }
@@ -663,6 +668,37 @@ func (c *openAPIChecker) checkStockMovements() {
 	c.expect(200, "", "GET /v1/diary", "", "")
 	c.expect(404, "sku-not-found", audit, "missing", "")
 	c.expect(400, "invalid-request", audit, "%20not%20a%20sku", "")
+}
+
+// checkDatedMovements creates a SKU with a count, and records movements that have a time.
+func (c *openAPIChecker) checkDatedMovements() {
+	const (
+		batch = "POST /v1/movements/batch"
+
+		delivery = `{"op":"restock","sku":"store","idempotency_key":"note-1","happened_at":"2026-01-01T09:00:00Z","quantity":4}`
+		sale     = `{"op":"adjust","sku":"store","idempotency_key":"till-1","happened_at":"2026-01-02T09:00:00Z","delta":-1,"reason":"till"}`
+		transfer = `{"op":"move","sku":"store","idempotency_key":"van-1","happened_at":"2026-01-02T09:00:00Z","quantity":1,"to_sku":"missing"}`
+	)
+	c.expect(201, "", putSKU, "store", `{"on_hand":10,"counted_at":"2026-01-01T12:00:00Z"}`)
+	c.expect(201, "", putSKU, "depot", `{"on_hand":0}`)
+	c.expectItemStatuses(c.expect(200, "", batch, "", `{"movements":[`+delivery+","+sale+","+transfer+`,{}]}`), 200, 200, 404, 400)
+	c.expect(400, "invalid-request", batch, "", `{"movements":[`+sale+","+sale+`]}`)
+	c.expect(200, "", "POST /v1/skus/{sku}/restock", "store", `{"quantity":4,"reference":"again"}`, "Idempotency-Key: NOTE-1")
+	var store api.SKU
+	const excessiveMove = `{"to_sku":"depot","quantity":11,"happened_at":"2026-01-03T09:00:00Z"}`
+	c.expect(200, "", "POST /v1/skus/{sku}/move", "store", excessiveMove, "Idempotency-Key: van-2").Decode(c.t, &store)
+	if store.Short != 2 {
+		c.t.Errorf("the shortfall is %d after a count of 10, a sale of 1 and a move of 11, want 2", store.Short)
+	}
+
+	const importDated = "POST /v1/skus/import?delivery=note-2&happened_at=2026-01-01&time_zone=UTC"
+	for query, want := range map[string]int{"&dry_run=1": 409, "&dry_run=1&same_day=after": 200} {
+		var row api.ImportResult
+		c.expect(200, "", importDated+query, "", "sku,quantity\nstore,3\n", "Content-Type: text/csv").Decode(c.t, &row)
+		if row.Status != want {
+			c.t.Errorf("with %s, a delivery on the day of the count has the result %+v, want the status %d", query, row, want)
+		}
+	}
 }
 
 // fillToMaxStock creates a SKU with the largest possible stock, which is 1,000 times the largest restock.
