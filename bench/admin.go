@@ -98,7 +98,7 @@ func (a *adminClient) importSKUs(ctx context.Context, options url.Values, rows c
 
 // restock adds units to the SKUs of a run. It is idempotent, because the import identifies a delivery by its reference.
 func (a *adminClient) restock(ctx context.Context, skus []string, units int64, reference string) error {
-	options := url.Values{"delivery": {reference}, "allow": {api.ObjectionMayBeCounted}} // The initial stock does not include these units.
+	options := url.Values{"delivery": {reference}}
 	for part := range slices.Chunk(skus, maxSKUsPerRequest) {
 		rows := csvBody("sku,quantity\n")
 		for _, sku := range part {

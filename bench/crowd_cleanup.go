@@ -164,7 +164,7 @@ func (c *cleaner) returnOrders(ctx context.Context, dataPort *adminClient) error
 	for len(c.orders) > 0 {
 		var actions []api.Action
 		for _, id := range c.orders[:min(len(c.orders), actionsPerBatch)] {
-			actions = append(actions, api.Action{Op: api.ActionReturn, ID: id, From: api.FromUnshipped})
+			actions = append(actions, api.Action{Op: api.ActionReturn, ID: id, From: api.FromUnshipped, IdempotencyKey: "cleanup-" + id})
 		}
 		returned, err := sendActions(ctx, dataPort, actions)
 		if err != nil {
