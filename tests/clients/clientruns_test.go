@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
@@ -302,6 +303,8 @@ func callGoStockClient(t *testing.T, call *conformanceCall, sku string, argsJSON
 		return s.Count(ctx, "", sku, decodeJSON[api.CountRequest](t, argsJSON))
 	case "move":
 		return s.Move(ctx, "", sku, decodeJSON[api.MoveRequest](t, argsJSON))
+	case "movements_batch":
+		return movementOutcomes(s.RecordMovements(ctx, decodeJSON[api.MovementsRequest](t, argsJSON).Movements)), nil
 	case "pause":
 		return s.Pause(ctx, "", sku)
 	case "resume":
@@ -320,6 +323,20 @@ func callGoStockClient(t *testing.T, call *conformanceCall, sku string, argsJSON
 		return s.SKU(ctx, sku)
 	}
 	return nil, errUnsupportedCall
+}
+
+// movementOutcomes returns the results in the form in which the other clients' runners report a batch.
+func movementOutcomes(results []client.MovementResult) (outcomes []map[string]any) {
+	for _, result := range results {
+		outcome := map[string]any{"value": nil, "error": nil, "has_key": result.Key != "", "replayed": result.Replayed}
+		if e, failed := errors.AsType[*client.Error](result.Err); failed {
+			outcome["error"] = map[string]any{"code": cmp.Or(e.Problem, &api.Problem{}).Code, "unknown": e.Unknown}
+		} else {
+			outcome["value"] = api.MovementResult{Status: http.StatusOK}
+		}
+		outcomes = append(outcomes, outcome)
+	}
+	return outcomes
 }
 
 func decodeJSON[T any](t *testing.T, text []byte) (value T) {

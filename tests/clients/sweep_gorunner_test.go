@@ -44,6 +44,7 @@ var goParameters = map[string][]string{
 	"Stock.Count":            {"key", "sku", "request"},
 	"Stock.CountByBooked":    {"key", "sku", "request"},
 	"Stock.Move":             {"key", "sku", "request"},
+	"Stock.RecordMovements":  {"movements"},
 	"Stock.Pause":            {"key", "sku"},
 	"Stock.Resume":           {"key", "sku", "allow"},
 	"Stock.ResumeVersion":    {"key", "sku", "if_match", "allow"},
@@ -169,6 +170,10 @@ func (clients goClients) call(t *testing.T, c *sweptCall) sweepOutcome {
 	case error:
 		err = result
 	case []client.ReserveResult:
+		for _, item := range result {
+			err = item.Err
+		}
+	case []client.MovementResult:
 		for _, item := range result {
 			err = item.Err
 		}

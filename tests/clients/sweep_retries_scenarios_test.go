@@ -113,6 +113,10 @@ var retryScenarios = []retryScenario{
 		arguments: `{"sku":"$name","to_sku":"$name:other","quantity":5}`,
 		opposite:  skuStep(http.MethodPost, ":other/move", `{"to_sku":"$name","quantity":5}`),
 	},
+	{
+		write: "movements_batch", isAdmin: true, setup: withSKU,
+		arguments: `{"movements":[{"op":"adjust","sku":"$name","delta":-5,"reason":"till","happened_at":"$now"}]}`, opposite: findUnitsStep,
+	},
 	{write: "change_skus", isAdmin: true, setup: withSKU, arguments: `{"skus":["$name"],"delta":5}`, opposite: loseUnitsStep},
 	{
 		write: "change_skus", variant: "that resumes", isAdmin: true, setup: withPausedSKU,
