@@ -12,7 +12,7 @@ import {askForNextDrop, confirmSideEffects, describePaused} from './drop-dialog.
 import {MAX_COMPARED_SKUS, findLastPause} from './last-pause.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {menu} from './menu.js';
-import {describeCountsSince, describeUntimedCounts, movementTimeQuestion} from './movement-time.js';
+import {describeIncluded, movementTimeQuestion} from './movement-time.js';
 import {canOfferNewDraw, offerNewDraw} from './new-draw.js';
 import {withAllow} from './objections.js';
 import {askOnObjection, checkChange, confirmCheck, openingNotice, warningsOf} from './opening.js';
@@ -63,10 +63,9 @@ export const pendingShards = (/** @type {number[]} */ shards) => `${shards.lengt
 // done is either the words after the changed SKUs, such as 'paused', or a function that returns the whole sentence from
 // their description and their number. wereSelected says that the user had selected the SKUs. missed says what did not
 // happen to the rejected SKUs. retryUndo is set for the result of an undo that can be continued, and isPause for that of a pause.
-// wasWarned says that the user has confirmed the server's warning before the change. earlier is the message that tell returned
-// for the first part of the same action. The result then has no undo, which would revert only its own part.
-export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, {wereSelected = false, missed = 'changed', retryUndo = null, isPause = false, wasWarned = false, earlier = ''} = {}) {
-  const warning = wasWarned || r.included_in_count ? '' : warningsOf(r).join(' '); // The dialogs explain a count in local time.
+// wasWarned says that the user has confirmed the server's warning before the change.
+export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, {wereSelected = false, missed = 'changed', retryUndo = null, isPause = false, wasWarned = false} = {}) {
+  const warning = wasWarned || r.included_in_count ? '' : warningsOf(r).join(' '); // The server's warning about a count has UTC times.
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
   const isListed = !dispatchEvent(new CustomEvent('changed', {detail: r, cancelable: true}));
   const [was, is] = r.refused === 1 ? ['was', 'is'] : ['were', 'are'];
@@ -76,14 +75,13 @@ export function tell(/** @type {object} */ r, /** @type {string | Function} */ d
   const said = [
     r.changed && sentence(what(r.changed), r.changed), r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} ${rejection}.`, ...reasons,
     retryUndo && `A temporary error stopped the undo for ${what(r.retryable)}.`,
-    r.changed && (r.note ?? describeServedFirst(r)), describeShortfall(r), describeUntimedCounts(r), r.pending_shards && pendingShards(r.pending_shards), warning || (!r.total && 'No SKUs selected.'),
+    describeIncluded(r), r.changed && (r.note ?? describeServedFirst(r)), describeShortfall(r), r.pending_shards && pendingShards(r.pending_shards), warning || (!r.total && 'No SKUs selected.'),
   ];
-  const message = [earlier, ...said].filter(Boolean).join(' ');
-  const undoChange = r.id && !earlier && r.changed > (r.included_in_count ?? 0) ? () => undo(r.id, said[0]) : null; // An undo skips what a count includes.
+  const message = said.filter(Boolean).join(' ');
+  const undoChange = r.id && r.changed ? () => undo(r.id, said[0]) : null;
   if (retryUndo) say(message, true, retryUndo, RETRY_UNDO);
   else if (isPause && (r.retryable || r.pending_shards)) say(withSalesWarning(message), true, undoChange);
-  else say(message, r.refused > 0 || r.shortfall > 0 || r.untimed_counts > 0 || Boolean(warning), undoChange);
-  return message;
+  else say(message, r.refused > 0 || r.shortfall > 0 || Boolean(warning), undoChange);
 }
 
 const RETRY_UNDO = 'Retry undo';
@@ -131,7 +129,7 @@ async function change(/** @type {{select: object}} */ target, /** @type {object}
 const reportChange = (target, act, done, wasWarned = false) => ({
   onDone(result) {
     target.onDone?.();
-    return tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused, wasWarned, earlier: target.earlierMessage});
+    tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused, wasWarned});
   },
   onInterrupted(progress) {
     say(act.paused ? withSalesWarning(LOST) : lostMessage(act), true, progress?.id ? () => undo(progress.id, 'The change was interrupted and may be partly applied.') : null);
@@ -151,16 +149,13 @@ async function sendChange(target, act, done, {key = keyFor(act), allow, wasWarne
   }
 }
 
-const RESTOCK_TIME = {label: 'Happened at', hint: 'When the units arrived or were lost. Leave this empty if that was just now.', question: 'Did the delivery or the loss happen'};
-
 // restock adds or removes units. Removing units from one SKU records a loss, which may leave a shortfall. For several
 // SKUs, the user must allow that explicitly.
 function restock(whole) {
   // Units usually arrive for some sizes, and adding them to the others would oversell those.
   const target = withSKUChoice(whole, 'SKUs to restock', {only: isTracked, isChecked: () => false});
   const key = newKey();
-  let bulkTarget = target; // After an import, only the remaining SKUs get a bulk change.
-  let listed; // The SKUs of a delivery, and the selection that they come from.
+  let listed; // The SKUs of a delivery note that has been sent, and the selection that they come from.
   let confirmedLoss; // A retry is not checked again, because the first attempt may have removed the units.
   const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one)}), ` ${ALLOW_SHORTFALL}`,
     el('small.note', {}, 'The sale then stops, and the excess is recorded as a shortfall. Incoming stock covers the shortfall first.'));
@@ -169,10 +164,16 @@ function restock(whole) {
     text(waitlist, sentence);
     waitlist.hidden = !sentence || !allowShortfall.hidden;
   };
-  const oninput = (event) => {
-    allowShortfall.hidden = !(Number(event.target.value) < 0);
+  // A delivery is identified by its note, and an import stores no reason.
+  const oninput = () => {
+    const isLoss = Number(quantityField.control.value) < 0;
+    allowShortfall.hidden = !isLoss;
+    noteField.hidden = isLoss;
+    reasonField.hidden = !isLoss && Boolean(noteField.control.value.trim());
     showWaitlist(waitlist.textContent);
   };
+  const noteField = field('Delivery note number (optional)', {name: 'note', maxLength: 255, oninput}, 'A delivery note is added only once to each SKU.');
+  const reasonField = field('Reason (optional)', {name: 'reason', maxLength: 255}, 'For the audit log, such as “found” or “damaged”.');
   const quantityField = field(target.one ? 'Units to add' : 'Units to add to each SKU', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true, oninput},
     'Enter a negative number to remove stock, for example -3 for three damaged units.');
   const limits = preorderLimits();
@@ -190,13 +191,13 @@ function restock(whole) {
     confirmedRestock = {request, allow};
     return allow;
   }
-  const time = movementTimeQuestion(RESTOCK_TIME);
+  const time = movementTimeQuestion('When did this happen?');
   let sentSelection; // Nor are the counts of a retry checked again, because the first attempt may have changed the results of a filter.
-  const checkCounts = () => time.checkCounts({...target.select, delta: 1});
   // The question appears early if it can. The check before the change reports any error.
   const checkEarly = async () => {
     const selection = JSON.stringify(target.select);
-    const dryRun = await (target.select.skus?.length === 0 ? time.showCounts({}) : checkCounts().catch(() => {}));
+    time.forgetSameDay();
+    const dryRun = await (target.select.skus?.length === 0 ? time.showCounts({}) : time.checkCounts(target.select).catch(() => {}));
     if (selection === JSON.stringify(target.select)) showWaitlist(describeServedFirst(dryRun ?? {}));
   };
   target.choice?.addEventListener('change', checkEarly);
@@ -207,42 +208,45 @@ function restock(whole) {
       quantityField,
       allowShortfall,
       waitlist,
+      noteField,
+      reasonField,
       time.element,
-      field('Reference (optional)', {name: 'reference', maxLength: 255}, 'For example, a delivery note number or the reason for a loss. If you add units under a known reference, the console asks first.'),
     ],
-    async done({quantity, reference, shortfall}) { // the dialog has the key, so it stays until the end is known
+    async done({quantity, note: typedNote, reason, shortfall}) { // the dialog has the key, so it stays until the end is known
       const n = Number(quantity);
       if (n === 0) throw new Error('Enter a number other than 0.');
+      const note = n > 0 ? typedNote.trim() : '';
+      // Only the same kind of request makes a retry safe.
+      if (note && sentSelection) throw new Error('This restock may be partly applied. Clear the delivery note number to finish it.');
       const selection = JSON.stringify(target.select);
-      if (bulkTarget !== target && selection !== sentSelection) throw new Error('This restock may be partly applied. Select the same SKUs again to finish it.');
-      if (!time.hasTypedTime() && sentSelection !== selection) await checkCounts();
+      if (!time.hasDate() && ![sentSelection, listed?.selection].includes(selection)) await time.checkCounts(target.select);
       if (selection !== JSON.stringify(target.select)) throw new Error('The selection has changed. Click “Update stock” again.');
-      const movement = time.answer({isDelivery: n > 0});
+      const movement = time.answer(note ? 'import' : n > 0 ? 'restock' : 'removal');
       if (typeof movement === 'string') throw new Error(movement);
-      const act = {delta: n, reference, ...movement};
+      let action = n < 0 ? `Removed ${units(-n)} from` : `Added ${units(n)} to`;
+      if (time.hasDate()) action = `Recorded a ${n < 0 ? 'loss' : 'restock'} of ${units(Math.abs(n))} for`;
+      const describe = (skus, changed) => `${action} ${changed > 1 ? 'each of ' : ''}${skus}. ${limits.describe()}`.trim();
+      const act = {delta: n, reference: reason, ...movement};
+      if (note) {
+        // A retry keeps the list, because the first attempt may have changed the results of a filter.
+        const skus = listed?.selection === selection ? listed.skus : await listSelection(target.select);
+        const result = await importDelivery({skus, quantity: n, note, ...movement}, time.askSameDay, async (effects) => {
+          await confirmEffects(effects);
+          listed = {selection, skus};
+        });
+        reportChange(target, act, describe).onDone(result);
+        return;
+      }
+      if (listed) throw new Error('This delivery may be partly recorded. Enter its note’s number again to finish it.');
       if (shortfall && !allowShortfall.hidden) act.allow_negative = true;
       const loss = JSON.stringify([n, target.select, movement]);
       if (act.allow_negative && confirmedLoss !== loss) {
         await confirmShortfall({...target.select, ...act});
         confirmedLoss = loss;
       }
-      const counts = await describeCountsSince(time.answer(), target.select);
-      let action = n < 0 ? `Removed ${units(-n)} from` : `Added ${units(n)} to`;
-      if (counts) action = `Recorded a ${n < 0 ? 'loss' : 'restock'} of ${units(Math.abs(n))} for`;
-      const describe = (skus, changed) => [`${action} ${changed > 1 ? 'each of ' : ''}${skus}.`, counts, limits.describe()].filter(Boolean).join(' ');
-      // Once a bulk change has been sent, only its key makes a retry safe.
-      const isDelivery = n > 0 && reference.trim() && sentSelection === undefined;
-      if (isDelivery) {
-        // A retry keeps the list, because the first attempt may have changed the results of a filter.
-        if (listed?.selection !== selection) listed = {selection, skus: await listSelection(target.select)};
-        const {result, remaining} = await importDelivery({skus: listed.skus, quantity: n, reference: reference.trim(), ...movement}, confirmEffects);
-        const earlierMessage = result && reportChange(target, act, describe).onDone(result);
-        if (remaining.length === 0) return;
-        bulkTarget = {...target, select: {skus: remaining}, earlierMessage};
-      }
-      const allow = n > 0 ? await confirmRestock({...bulkTarget.select, ...act}) : '';
+      const allow = n > 0 ? await confirmRestock({...target.select, ...act}) : '';
       sentSelection = selection;
-      const {ended} = await sendChange(bulkTarget, act, describe, {key, allow});
+      const {ended} = await sendChange(target, act, describe, {key, allow});
       if (!await ended) throw new Error(LOST_RESTOCK);
     },
   });

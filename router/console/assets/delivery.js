@@ -1,11 +1,14 @@
 // @ts-check
-// A restock from the dialog that has a reference. Only an import remembers its reference, so such a restock is sent as an
-// import. The dialog and a file then recognize each other's delivery notes.
-import {awaitChoice, confirmCheck} from './opening.js';
-import {ask, el, joinWithAnd, json, lines, request, units} from './ui.js';
+// A restock from the dialog that has the number of a delivery note. Such a restock is sent as an import, whose reference is the
+// delivery's identity. The dialog, a file and a warehouse system then recognize each other's deliveries.
+import {confirmCheck} from './opening.js';
+import {nameSKUs} from './restock-review.js';
+import {json, lines, request, units} from './ui.js';
+import {hintsAt} from './wording.js';
 
-/** @typedef {{skus: string[], quantity: number, reference: string, happened_at?: string, allow?: string}} Delivery */
-/** @typedef {{sku: string, outcome: string, problem?: {code: string, detail: string, objections?: {code: string, detail: string}[]}, warning?: {code: string}}} Row */
+/** @typedef {{skus: string[], quantity: number, note: string, allow?: string} & import('./movement-time.js').MovementTime} Delivery */
+/** @typedef {{code: string, detail: string, objections?: {code: string, detail: string}[]} & import('./wording.js').Hinted} Problem */
+/** @typedef {{sku: string, outcome: string, problem?: Problem, warning?: {code: string}}} Row */
 /**
  * @typedef {object} ImportSummary
  * @property {string} [id]
@@ -17,14 +20,9 @@ import {ask, el, joinWithAnd, json, lines, request, units} from './ui.js';
  * @property {SideEffects} [side_effects]
  */
 /** @typedef {import('./restock-review.js').SideEffects} SideEffects */
-/** @typedef {(effects: SideEffects | undefined) => Promise<void>} Confirm */
 
-const MAX_NAMED_SKUS = 10;
 const PAGE_SIZE = '1000';
 
-const isKnown = (/** @type {Row} */ row) => row.outcome === 'same' || row.problem?.code === 'idempotency-key-reused';
-const isImportable = (/** @type {Row} */ row) => row.outcome === 'changed';
-const hasNoStock = (/** @type {Row} */ row) => ['sku-untracked', 'sku-has-components'].includes(row.problem?.code ?? '');
 const namesOf = (/** @type {Row[]} */ rows) => rows.map(({sku}) => sku);
 
 /**
@@ -56,8 +54,9 @@ export async function listSelection({skus, all: _all, without = [], expect, ...s
  * @param {Record<string, string>} parameters
  * @param {string} accept
  */
-function send({skus, quantity, reference, happened_at: happenedAt, allow}, parameters, accept = 'application/json') {
-  const query = new URLSearchParams({delivery: reference, ...happenedAt && {happened_at: happenedAt}, ...allow && {allow}, ...parameters});
+function send({skus, quantity, note, ...rest}, parameters, accept = 'application/json') {
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const query = new URLSearchParams({delivery: note, time_zone: zone, ...rest, ...parameters});
   const body = new Blob(skus.map((sku) => `${JSON.stringify({sku, on_hand: quantity})}\n`));
   const options = {body, headers: {'Content-Type': 'application/x-ndjson', Accept: accept}};
   return request('POST', `v1/skus/import?${query}`, options);
@@ -70,81 +69,70 @@ async function previewRows(/** @type {Delivery} */ delivery) {
   for await (const row of lines(await send(delivery, {dry_run: '1'}, 'application/x-ndjson'))) {
     rows.push({...row, sku: delivery.skus[rows.length]}); // An import may spell an unusual name differently.
   }
-  if (rows.length !== delivery.skus.length) throw new Error('Nothing was changed, because the reference could not be checked. Try again.');
+  if (rows.length !== delivery.skus.length) throw new Error('Nothing was changed, because the delivery note could not be checked. Try again.');
   return rows;
 }
 
-// askAboutCounts returns the parameter "allow" for the SKUs whose stock may already include the delivery, or '' if there are none.
-function askAboutCounts(/** @type {Row[]} */ rows) {
-  const objected = rows.filter((row) => row.problem?.code === 'may-be-counted');
-  const [first] = objected[0]?.problem?.objections ?? [];
+// describeObjection returns the objection of the first row, for all rows that may already be counted.
+function describeObjection(/** @type {Row[]} */ objected) {
   const others = objected.length > 1 ? ` The same applies to ${units(objected.length - 1, 'other SKU')}.` : '';
-  return confirmCheck({objections: first ? [{code: first.code, detail: first.detail + others}] : []});
+  return `${objected[0]?.problem?.objections?.[0]?.detail}${others}`;
 }
 
 /**
- * askAboutRepeat returns whether to restock the SKUs that know the reference, which may also be a reason such as "found".
- * It throws an AbortError if the user cancels.
- * @param {string} reference
- * @param {string[]} known
- * @param {number} otherCount
- */
-async function askAboutRepeat(reference, known, otherCount) {
-  const subject = known.length > MAX_NAMED_SKUS ? units(known.length, 'SKU') : joinWithAnd(known);
-  const warning = `${subject} ${known.length === 1 ? 'was' : 'were'} already restocked under this reference.`;
-  const answer = await awaitChoice((resolve) => {
-    const addAnyway = () => resolve('anyway');
-    const buttons = otherCount === 0
-      ? {send: 'Add anyway', danger: true, done: addAnyway}
-      : {send: `Add only to ${units(otherCount, 'other SKU')}`, done: () => resolve(''), alternative: {label: 'Add anyway', choose: addAnyway}};
-    return ask({title: `Add “${reference}” again?`, fields: [el('p.notice.warning', {}, `${warning} Add the units again only for another delivery.`)], ...buttons});
-  });
-  return answer === 'anyway';
-}
-
-/**
- * runImport imports a delivery, and returns its result in the form of a bulk change.
+ * reviewDelivery returns the delivery with the user's overrides, and its rows. It throws if the user must answer or correct something.
  * @param {Delivery} delivery
- * @param {Row[]} withoutStock are the rows of further SKUs, which the result lists as rejected.
- * @param {Confirm} confirm
+ * @param {(detail: string) => string} askSameDay
+ * @returns {Promise<{delivery: Delivery, rows: Row[]}>}
  */
-async function runImport(delivery, withoutStock, confirm) {
+async function reviewDelivery(delivery, askSameDay) {
+  const rows = await previewRows(delivery);
+  const conflicting = namesOf(rows.filter(({problem}) => problem?.code === 'idempotency-key-reused'));
+  if (conflicting.length > 0) {
+    throw new Error(`Nothing was changed, because the delivery note ${delivery.note} is already recorded for ${nameSKUs(conflicting)} with ` +
+      'another quantity. To correct it, undo it in the audit log first. For another delivery, enter another number.');
+  }
+  const onDayOfCount = rows.filter(({problem}) => hintsAt(problem, 'same_day'));
+  if (onDayOfCount.length > 0) throw new Error(askSameDay(describeObjection(onDayOfCount)));
+  const code = 'may-be-counted';
+  const objected = rows.filter(({problem}) => problem?.code === code);
+  if (objected.length === 0 || delivery.allow) return {delivery, rows};
+  const allow = await confirmCheck({objections: [{code, detail: describeObjection(objected)}]});
+  return reviewDelivery({...delivery, allow}, askSameDay);
+}
+
+// rejectionOf says why a row is left out. An import would create a SKU that has just been deleted.
+const rejectionOf = (/** @type {Row} */ {sku, problem}) => ({sku, detail: problem?.detail ?? `SKU ${sku} no longer exists.`});
+
+/**
+ * importDelivery records a delivery for the SKUs that have not received it yet, and returns the result in the form of a bulk change.
+ * @param {Delivery} entered
+ * @param {(detail: string) => string} askSameDay shows the question about a date, and returns the sentence that asks for its answer.
+ * @param {(effects: SideEffects | undefined) => Promise<void>} confirm gets the side effects just before the import.
+ */
+export async function importDelivery(entered, askSameDay, confirm) {
+  const {delivery: reviewed, rows} = await reviewDelivery(entered, askSameDay);
+  const importable = rows.filter(({outcome}) => outcome === 'changed');
+  const known = namesOf(rows.filter(({outcome}) => outcome === 'same'));
+  const rejected = rows.filter(({outcome}) => outcome !== 'changed' && outcome !== 'same').map(rejectionOf);
+  const alreadyRecorded = known.length > 0 ? `The delivery note ${entered.note} was already recorded for ${nameSKUs(known)}.` : '';
+  if (importable.length === 0) throw new Error(`Nothing was changed. ${alreadyRecorded || rejected[0]?.detail || 'No SKUs are selected.'}`);
+  const delivery = {...reviewed, skus: namesOf(importable)};
   /** @type {ImportSummary} */
   const {plan, side_effects: effects} = await (await send(delivery, {dry_run: '1'})).json();
   await confirm(effects);
   /** @type {ImportSummary} */
   const {id, changed, refused, reasons, warnings = []} = await (await send(delivery, {plan})).json();
   if (refused > 0) throw new Error(`${units(refused, 'SKU')} could not be restocked. ${reasons[0]?.detail} Click “Update stock” again to finish.`);
-  const rejected = withoutStock.map(({sku, problem}) => ({sku, detail: problem?.detail}));
   return {
     id,
-    total: delivery.skus.length + rejected.length,
+    total: importable.length + rejected.length,
     skus: delivery.skus,
     changed,
     refused: rejected.length,
     rejected,
     reasons: rejected.slice(0, 1),
-    note: warnings.find(({code}) => code === 'waitlist-served-first')?.detail,
+    included_in_count: importable.filter(({warning}) => warning?.code === 'included-in-count').length,
+    note: [alreadyRecorded, warnings.find(({code}) => code === 'waitlist-served-first')?.detail].filter(Boolean).join(' '),
   };
-}
-
-/**
- * importDelivery records a delivery, and returns its result, if any. It also returns the remaining SKUs, which need a bulk
- * change. Those are the SKUs whose reference the user wants to repeat, and those that an import would treat differently,
- * such as a SKU that has just been deleted.
- * @param {Delivery} entered
- * @param {Confirm} confirm gets the side effects just before the import.
- */
-export async function importDelivery(entered, confirm) {
-  let rows = await previewRows(entered);
-  const delivery = {...entered, allow: await askAboutCounts(rows)};
-  if (delivery.allow) rows = await previewRows(delivery);
-  const known = namesOf(rows.filter(isKnown));
-  const importable = namesOf(rows.filter(isImportable));
-  const repeats = known.length > 0 && await askAboutRepeat(delivery.reference, known, importable.length);
-  const others = rows.filter((row) => !isImportable(row) && (repeats || !isKnown(row)));
-  if (importable.length === 0) return {remaining: namesOf(others)};
-  const result = await runImport({...delivery, skus: importable}, others.filter(hasNoStock), confirm);
-  const included = rows.filter((row) => isImportable(row) && row.warning?.code === 'included-in-count').length;
-  return {result: {...result, included_in_count: included}, remaining: namesOf(others.filter((row) => !hasNoStock(row)))};
 }

@@ -18,6 +18,7 @@ const done = {
   move: (n) => [`Moved ${units(n.detail?.quantity ?? 0)} to ${n.detail?.to_sku}`],
   put_sku: (n) => [n.before || (n.detail && n.detail.on_hand === undefined) ? updatedPolicy(n) : created(n)], patch_sku: (n) => [updatedPolicy(n)], release: () => ['Released a reservation'],
   reset_buyer: () => ['Reset a buyer’s limit'], ship_sku: () => ['Marked as shipped'], import_skus: (n) => [imported(n.detail) + shippedNote(n.detail) + rejectedNote(n.detail)], counts_batch: (n) => [`Counted ${units((n.detail?.counts ?? 0) - (n.detail?.refused ?? 0), 'SKU')}${rejectedNote(n.detail)}`],
+  movements_batch: (n) => [`Recorded ${units((n.detail?.movements ?? 0) - (n.detail?.refused ?? 0), 'stock movement')}${rejectedNote(n.detail)}`],
   reset_buyers: (n) => [`Reset all buyers’ limits${n.detail?.limit_group ? ` (limit group ${n.detail.limit_group})` : ''}`],
   clear_waitlist: (n) => [`Cleared the waitlist${n.detail?.canceled ? ` (${entryCount(n.detail.canceled)})` : ''}`],
   change_skus: (n) => [many(n) + rejectedNote(n.detail)], undo_change: (n) => [`Undo: ${many(n)}${rejectedNote(n.detail)}`],
@@ -89,6 +90,7 @@ function tokenSettings({before, after, detail}) {
 function ownEffect(n) {
   if (n.operation === 'put_token') return n.unknown ? '' : tokenSettings(n);
   if (n.sku_uncertain) return 'May not have included this SKU';
+  if (n.operation === 'movements_batch' && n.after) return `${n.after.delta < 0 ? 'Outgoing' : 'Incoming'}: ${units(Math.abs(n.after.delta))}`;
   if (!n.after || !['import_skus', 'counts_batch', 'undo_change'].includes(n.operation)) return ''; // the event says it all
   const {on_hand: onHand, received, ...rules} = n.after;
   const was = n.before?.on_hand === undefined || n.before.on_hand === onHand ? '' : `${count(n.before.on_hand)} → `;

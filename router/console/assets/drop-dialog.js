@@ -3,6 +3,7 @@
 import {drawField} from './draw.js';
 import {dropSteps} from './drop-steps.js';
 import {readGroup} from './limit-group.js';
+import {movementTimeQuestion} from './movement-time.js';
 import {awaitChoice, openingNotice} from './opening.js';
 import {nameOfGroup} from './product-name.js';
 import {askWhetherToWait, nameSKUs} from './restock-review.js';
@@ -71,12 +72,12 @@ export function describePaused(/** @type {{sku: string, paused?: boolean}[]} */ 
   return `${nameSKUs(paused)} ${paused.length === 1 ? 'is' : 'are'} still paused, and will not go on sale until you click “Resume”.`;
 }
 
-function describeDrop(/** @type {SKU[]} */ skus, /** @type {Drop} */ {rules, restocks, resetsLimits, clearsWaitlists}) {
+function describeDrop(/** @type {SKU[]} */ skus, /** @type {Drop} */ {rules, restocks, resetsLimits, clearsWaitlists}, /** @type {boolean} */ arrivedEarlier) {
   const draw = rules.draw_seconds ? `with a draw of ${units(rules.draw_seconds, 'second')}` : 'without a draw';
   const added = restocks.reduce((sum, restock) => sum + restock.delta * restock.skus.length, 0);
   return [
     `The next drop of ${nameOfProduct(skus)} starts ${when(rules.sale_starts_at)}, ${draw}.`,
-    added && `Added ${units(added)}.`,
+    added && `${arrivedEarlier ? 'Recorded' : 'Added'} ${units(added)}.`,
     resetsLimits && 'All buyers’ limits were reset.',
     clearsWaitlists && 'The waitlists are empty.',
   ].filter(Boolean).join(' ');
@@ -91,6 +92,8 @@ export async function askForNextDrop(names, {asksForStock = true} = {}) {
   const skus = await readProduct(names);
   const steps = dropSteps(skus);
   const stock = stockFields(asksForStock ? skus : []);
+  const arrival = movementTimeQuestion('When did the new units arrive?');
+  arrival.show(false);
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const waiting = skus.reduce((sum, sku) => sum + (sku.waiting ?? 0), 0);
   const paused = describePaused(skus);
@@ -100,10 +103,23 @@ export async function askForNextDrop(names, {asksForStock = true} = {}) {
   // setRunning locks the quantities and “Cancel”, neither of which affects steps that are being sent.
   function setRunning(/** @type {boolean} */ isRunning) {
     stock.element.disabled = isRunning || steps.hasRestocked();
+    arrival.element.disabled = stock.element.disabled || arrival.element.hidden;
     dialog.querySelector('.actions > :last-child')?.toggleAttribute('disabled', isRunning);
     dialog.oncancel = (event) => {
       if (isRunning) event.preventDefault();
     };
+  }
+
+  // readRestocks returns the bulk changes for the new units. It asks when those arrived only if a SKU was counted recently.
+  async function readRestocks() {
+    const restocks = stock.restocks();
+    if (!steps.hasRestocked()) {
+      if (restocks.length > 0) await arrival.checkCounts({skus: restocks.flatMap((restock) => restock.skus)});
+      arrival.show(restocks.length > 0 && arrival.isRequired());
+    }
+    const movement = arrival.element.hidden ? {} : arrival.answer('restock');
+    if (typeof movement === 'string') throw new Error(movement);
+    return restocks.map((restock) => ({...restock, ...movement}));
   }
 
   async function schedule(/** @type {{start: string, end: string, draw_seconds: string, reset?: string, clear?: string}} */ values) {
@@ -112,10 +128,12 @@ export async function askForNextDrop(names, {asksForStock = true} = {}) {
       sale_ends_at: values.end ? new Date(values.end).toISOString() : null,
       draw_seconds: Number(values.draw_seconds) || null,
     };
-    const drop = {rules, restocks: stock.restocks(), resetsLimits: Boolean(values.reset), clearsWaitlists: Boolean(values.clear)};
     setRunning(true);
     try {
+      const drop = {rules, restocks: await readRestocks(), resetsLimits: Boolean(values.reset), clearsWaitlists: Boolean(values.clear)};
       await steps.run(drop, `Click “${SEND}” again to finish.`);
+      const sentences = [describeDrop(skus, drop, arrival.hasDate()), steps.describeIncluded(), steps.describeLimits(), paused];
+      say(sentences.filter(Boolean).join(' '), Boolean(paused));
     } catch (error) {
       // A browser closes the dialog at the second Escape.
       if (!dialog.open) say(`The next drop of ${nameOfProduct(skus)} is incomplete. Check its start and its stock.`, true);
@@ -124,7 +142,6 @@ export async function askForNextDrop(names, {asksForStock = true} = {}) {
       setRunning(false);
       dispatchEvent(new Event('changed'));
     }
-    say([describeDrop(skus, drop), steps.describeLimits(), paused].filter(Boolean).join(' '), Boolean(paused));
   }
 
   await awaitChoice((resolve) => {
@@ -137,6 +154,7 @@ export async function askForNextDrop(names, {asksForStock = true} = {}) {
         field('End (optional)', {name: 'end', type: 'datetime-local'}),
         drawField({seconds: Math.max(...skus.map((sku) => sku.draw_seconds ?? 0))}),
         stock.element,
+        arrival.element,
         skus.some((sku) => sku.max_per_buyer) ? option('reset', 'Reset all buyers’ limits', 'Earlier orders stop counting. This can’t be undone.') : null,
         option('clear', `Clear the waitlists (${count(waiting)} waiting)`, 'Otherwise, those buyers are served before the draw. This can’t be undone.'),
       ],

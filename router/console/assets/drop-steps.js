@@ -1,6 +1,7 @@
 // @ts-check
 // The requests that prepare the next drop of a product. The first one closes the sale until the new start, and each further
 // one is sent only after the earlier ones have succeeded. A failure therefore puts no unit on sale early.
+import {describeIncluded} from './movement-time.js';
 import {withAllow} from './objections.js';
 import {checkChange, confirmCheck} from './opening.js';
 import {confirmUnchecked, preorderLimits} from './restock-review.js';
@@ -13,7 +14,7 @@ import {json, newKey, skuPath, when} from './ui.js';
  * @property {{sale_starts_at: string, sale_ends_at: string | null, draw_seconds: number | null}} rules
  * @property {boolean} resetsLimits
  * @property {boolean} clearsWaitlists
- * @property {{skus: string[], delta: number}[]} restocks
+ * @property {{skus: string[], delta: number, happened_at?: string}[]} restocks
  */
 
 // MIN_LEAD_MS is the least time until the start at which a step may begin. A reset after the start would let a buyer exceed the limit.
@@ -52,6 +53,7 @@ export function dropSteps(/** @type {SKU[]} */ skus) {
   const keys = new Map();
   /** @type {string | undefined} */
   let allowedForRestocks; // It is set once the restocks can no longer change.
+  let includedInCount = 0;
 
   function keyOf(/** @type {string} */ step) {
     const key = keys.get(step) ?? newKey();
@@ -69,6 +71,7 @@ export function dropSteps(/** @type {SKU[]} */ skus) {
   async function confirmRestocks(/** @type {Drop} */ {restocks}) {
     const dryRuns = await Promise.all(restocks.map((body) => json('POST', 'v1/bulk?dry_run=true', {body, headers: {'Idempotency-Key': newKey()}})));
     const allowed = await confirmCheck({objections: dryRuns.flatMap(({objections = []}) => objections)});
+    includedInCount = dryRuns.reduce((sum, dryRun) => sum + (dryRun.included_in_count ?? 0), 0);
     if (dryRuns.some(({unchecked}) => unchecked)) await confirmUnchecked();
     await limits.choose({reopened_preorders: dryRuns.flatMap(({side_effects: effects}) => effects?.reopened_preorders ?? [])});
     return allowed;
@@ -105,6 +108,7 @@ export function dropSteps(/** @type {SKU[]} */ skus) {
     // hasRestocked reports whether units may have been added. A retry must then have the same restocks.
     hasRestocked: () => allowedForRestocks !== undefined,
     describeLimits: limits.describe,
+    describeIncluded: () => describeIncluded({included_in_count: includedInCount}),
 
     /**
      * run asks all questions, and then sends the steps.

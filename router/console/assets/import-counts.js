@@ -1,89 +1,86 @@
 // @ts-check
-// The parts of an import that concern inventory counts: the questions what had shipped, and the explanation of a result
+// The parts of an import that concern inventory counts: the question what had shipped, and the explanation of a result
 // that differs from the file.
 import {shipmentQuestion, shipmentTable} from './shipments.js';
 import {count, el, soon, units} from './ui.js';
 
 /** @typedef {import('./shipments.js').ShipmentReport} ShipmentReport */
+/** @typedef {{shipments?: ShipmentReport, recount_shipments?: ShipmentReport, ships_orders?: boolean, reasons: {code: string}[]}} Summary */
 /** @typedef {{sku: string, counted: number, movements: number, counted_at: string}} CountDifference */
 
 const MARKING_IS_FINAL = 'An undo of the import does not revert the shipments. If a marked order is still in the warehouse, its units go on sale again.';
+const INTRODUCTION = 'Some of these SKUs have paid orders that are not marked as shipped. Your count includes only those that were still in the warehouse.';
 const EVERYTHING_MEANS = 'All orders paid before the time of the count.';
 
-export const FIRST_COUNT = {
-  name: 'first-count',
-  introduction: 'Some of these SKUs have paid orders, but no shipment of them was ever reported. Their counts include only the units that were still in the warehouse.',
-  legend: 'What had left the warehouse when you counted?',
-  caption: 'Stock after the import',
-  options: {everythingMeans: EVERYTHING_MEANS},
-};
+export const isShippingUnknown = (/** @type {{code: string}} */ {code}) => code === 'shipping-unknown';
 
-export const RECOUNT = {
-  name: 'recount',
-  introduction: 'Some of these SKUs have had shipments before, and have paid orders that are not marked as shipped. If your store reports every shipment, select “Nothing”.',
-  legend: 'Which of those orders had left the warehouse when you counted?',
-  caption: 'Stock of the SKUs with earlier shipments, after the import',
-  options: {everythingMeans: EVERYTHING_MEANS, name: 'recount_left'},
-};
+// shipmentTables returns the stock that a count leaves for the SKUs with unshipped orders.
+export function shipmentTables(/** @type {Summary} */ {shipments, recount_shipments: recounts}) {
+  return [
+    ...(shipments ? [shipmentTable(shipments, 'Stock after the import')] : []),
+    ...(recounts ? [shipmentTable(recounts, 'Stock of the SKUs with earlier shipments or counts, after the import')] : []),
+  ];
+}
 
 /**
- * countShipments returns the section that asks what had shipped for one kind of SKUs. It is hidden until a preview needs it.
- * @param {typeof FIRST_COUNT} kind
+ * countShipments returns the section that asks which orders had left at the time of the count. The section is hidden unless
+ * the counted SKUs have unshipped orders, in a shop that has never reported the shipment of a single order.
  * @param {() => void} onChange
  */
-export function countShipments({name, introduction, legend, caption, options}, onChange) {
+export function countShipments(onChange) {
   /** @type {ReturnType<typeof shipmentQuestion> | undefined} */
   let question;
   const result = el('div', {role: 'status'});
-  const element = el(`div.notice.count-shipments.${name}`, {hidden: true});
-
-  // parameter returns the answer as the value of the import's parameter, if the answer is complete.
-  function parameter() {
-    const answer = question?.answer();
-    return typeof answer === 'object' ? answer.shipped : undefined;
-  }
+  const stillHere = el('label.option', {}, el('input', {type: 'checkbox', name: 'still_here'}), ' These are still here',
+    el('small.note', {}, 'The orders of the SKUs with earlier shipments or counts are then not marked as shipped.'));
+  const caution = el('p', {}, el('b', {}, MARKING_IS_FINAL));
+  const element = el('div.notice.count-shipments', {hidden: true});
+  const isStarted = () => Boolean(question?.element.querySelector(':checked'));
 
   return {
     element,
-    parameter,
     questionElement: () => question?.element,
+
+    // parameters returns the import's parameters for a complete answer.
+    parameters() {
+      const answer = question?.answer();
+      if (typeof answer !== 'object') return {};
+      return {shipped: answer.shipped, recount_shipped: stillHere.control.checked ? 'none' : answer.shipped};
+    },
 
     /**
      * update shows or hides the question, with the stock that its answer leaves.
-     * @param {boolean} isShown
-     * @param {ShipmentReport} [report]
+     * @param {Summary | undefined} summary
+     * @param {boolean} isCount
      * @returns {string} the sentence that says what the answer lacks, or ''.
      */
-    update(isShown, report) {
-      element.hidden = !isShown;
-      if (question) question.element.disabled = !isShown;
-      if (!isShown) return '';
+    update(summary, isCount) {
+      const isUnknown = summary?.reasons.some(isShippingUnknown) || (summary?.recount_shipments && !summary.ships_orders);
+      element.hidden = !isCount || !(isUnknown || isStarted());
+      if (question) question.element.disabled = element.hidden;
+      if (element.hidden) return '';
       if (!question) {
-        question = shipmentQuestion(legend, onChange, options);
-        element.replaceChildren(el('p', {}, introduction), question.element, result);
+        question = shipmentQuestion('What had left the warehouse when you counted?', onChange, EVERYTHING_MEANS);
+        element.replaceChildren(el('p', {}, INTRODUCTION), question.element, result, stillHere, caution);
       }
       const answer = question.answer();
-      const shown = typeof answer === 'string' ? undefined : report; // A preview without an answer assumes “Nothing”.
-      const caution = shown?.total.shipped ? [el('p', {}, el('b', {}, MARKING_IS_FINAL))] : [];
-      result.replaceChildren(...(shown ? [shipmentTable(shown, caption), ...caution] : []));
-      element.classList.toggle('warning', !shown);
-      return typeof answer === 'string' ? answer : '';
+      const lacking = typeof answer === 'string' ? answer : '';
+      const shown = lacking ? undefined : summary;
+      element.classList.toggle('warning', Boolean(lacking));
+      result.replaceChildren(...(shown ? shipmentTables(shown) : []));
+      const marksRecounts = Boolean(shown?.recount_shipments?.total.shipped);
+      stillHere.hidden = !marksRecounts && !stillHere.control.checked;
+      caution.hidden = !marksRecounts && !shown?.shipments?.total.shipped;
+      return lacking;
     },
 
     reset() {
       question = undefined;
+      element.replaceChildren();
+      stillHere.control.checked = false;
       element.hidden = true;
     },
   };
-}
-
-// shipmentResults returns the tables for the result of an import.
-export function shipmentResults(/** @type {{shipments?: ShipmentReport, recount_shipments?: ShipmentReport}} */ summary) {
-  const {shipments, recount_shipments: recounts} = summary;
-  return [
-    ...(shipments ? [shipmentTable(shipments, FIRST_COUNT.caption)] : []),
-    ...(recounts?.total.shipped ? [shipmentTable(recounts, RECOUNT.caption)] : []),
-  ];
 }
 
 function describeDifference(/** @type {CountDifference} */ {sku, counted, movements, counted_at: countedAt}) {

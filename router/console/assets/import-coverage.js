@@ -1,28 +1,53 @@
 // @ts-check
 // The questions about what an imported count covers: its rows without a quantity, and the SKUs that it omits.
-import {el, text, units} from './ui.js';
+import {el, radioOption, text, units} from './ui.js';
+import {hintsAt} from './wording.js';
 
-/** @typedef {{count: number, hint?: {options: {name: string}[]}}} Reason */
+/** @typedef {import('./wording.js').Hinted} Reason */
 /** @typedef {{reasons: Reason[], omitted?: number}} Summary */
 
-export const isEmptyCount = (/** @type {Reason} */ {hint}) => Boolean(hint?.options.some(({name}) => name === 'empty'));
+const EMPTIES_CATALOG = 'empties-catalog';
+
+export const isEmptyCount = (/** @type {Reason} */ reason) => hintsAt(reason, 'empty');
+export const emptiesCatalog = (/** @type {Reason} */ {code}) => code === EMPTIES_CATALOG;
 
 // countCoverage returns a section of the import's form. Its controls have the names of the parameters "empty" and "missing".
-export function countCoverage() {
-  const choice = (/** @type {string} */ value, /** @type {string} */ label, /** @type {string} */ explanation) =>
-    el('label.option', {}, el('input', {type: 'radio', name: 'empty', value}), ` ${label}`, el('small.note', {}, explanation));
-  const zero = choice('zero', 'No units are left', 'These SKUs are set to 0.');
-  const skip = choice('skip', 'They were not counted', 'These SKUs keep their stock, and stay on sale.');
-  const question = el('fieldset.empty-counts', {}, el('legend', {}, 'Some rows have no quantity. What does that mean?'), zero, skip);
+// onAnswer is called after an answer that changes no control of the form.
+export function countCoverage(/** @type {() => void} */ onAnswer) {
+  let mayEmptyCatalog = false;
+  const zero = radioOption('empty', 'zero', 'No units are left', 'These SKUs are set to 0.');
+  const skip = radioOption('empty', 'skip', 'They were not counted', 'These SKUs keep their stock, and stay on sale.');
+  const question = el('fieldset.answers.empty-counts', {}, el('legend', {}, 'Some rows have no quantity. What does that mean?'), zero, skip);
   const empty = el('div.notice', {hidden: true}, question);
   const omitted = el('span');
   const missing = el('label.option', {hidden: true}, el('input', {type: 'checkbox', name: 'missing', value: 'zero'}), ' ', omitted,
     el('small.note', {}, 'Select this only if the file lists everything that is in stock. Otherwise, these SKUs keep their stock.'));
-  const element = el('fieldset.count-coverage', {hidden: true}, empty, missing);
+  const catalog = el('div', {role: 'status'});
+  const element = el('fieldset.count-coverage', {hidden: true}, empty, missing, catalog);
+
+  function answerCatalog(/** @type {boolean} */ emptiesIt) {
+    mayEmptyCatalog = emptiesIt;
+    missing.control.checked = emptiesIt;
+    catalog.replaceChildren();
+    onAnswer();
+  }
+
+  const catalogQuestion = (/** @type {number} */ skus) => el('div.notice.warning.empties-catalog', {},
+    el('p', {}, el('b', {}, 'Are most of your SKUs sold out?'),
+      ' The file omits most of the SKUs that are in stock. It may be incomplete, or cover only one location.'),
+    el('p.actions', {},
+      el('button.main', {type: 'button', onclick: () => answerCatalog(false)}, 'No, keep their stock'),
+      el('button.danger', {type: 'button', onclick: () => answerCatalog(true)}, `Yes, set ${units(skus, 'SKU')} to 0`)));
 
   return {
     element,
     zeroesMissing: () => !element.disabled && missing.control.checked,
+
+    // allow returns the code of the objection that the user has overridden, or ''.
+    allow: () => (mayEmptyCatalog && !element.disabled && missing.control.checked ? EMPTIES_CATALOG : ''),
+    forgetOverride() {
+      mayEmptyCatalog = false;
+    },
 
     // show also disables the hidden controls, which keeps them out of the form's data.
     show(/** @type {boolean} */ isShown) {
@@ -41,7 +66,11 @@ export function countCoverage() {
       empty.classList.toggle('warning', isUnanswered);
       missing.hidden = !summary?.omitted && !missing.control.checked;
       if (summary) text(omitted, `Set the ${units(summary.omitted ?? 0, 'SKU')} that the file omits to 0`);
-      return isUnanswered ? 'Select what an empty quantity means.' : '';
+      mayEmptyCatalog &&= missing.control.checked;
+      const asksAboutCatalog = Boolean(summary?.reasons.some(emptiesCatalog));
+      catalog.replaceChildren(...(asksAboutCatalog ? [catalogQuestion(summary?.omitted ?? 0)] : []));
+      if (isUnanswered) return 'Select what an empty quantity means.';
+      return asksAboutCatalog ? 'Say whether the omitted SKUs are sold out.' : '';
     },
   };
 }

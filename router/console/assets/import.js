@@ -2,8 +2,8 @@
 import {attempt, count, el, field, isTracked, request, say, text, units, when} from './ui.js';
 import {undoImport} from './actions.js';
 import {fixedBadge, shortfallStatus} from './badges.js';
-import {FIRST_COUNT, RECOUNT, countDifferenceNotice, countShipments, shipmentResults} from './import-counts.js';
-import {countCoverage, isEmptyCount} from './import-coverage.js';
+import {countDifferenceNotice, countShipments, isShippingUnknown, shipmentTables} from './import-counts.js';
+import {countCoverage, emptiesCatalog, isEmptyCount} from './import-coverage.js';
 import {confirmImport} from './import-review.js';
 import {movementTimeQuestion} from './movement-time.js';
 import {objectionList} from './objections.js';
@@ -12,18 +12,19 @@ import {POLICY_LABELS} from './policy-fields.js';
 import {reading} from './reading.js';
 import {preorderLimits} from './restock-review.js';
 import {retryOn} from './retry.js';
-import {needsFileSettings, withAdvice} from './wording.js';
+import {hintsAt, needsFileSettings, withAdvice, withoutOverride} from './wording.js';
 
 const BUSY_LIMIT_MS = 60_000; // for how long a file is sent again while the node has no memory for it
 const INTERRUPTED = 'The connection was lost during the import, so the import may be partly applied.';
 const OUTDATED = 'The SKUs have changed since the preview, which is now up to date.';
 const TYPING_PAUSE_MS = 400; // after which a typed reference is previewed
-const ARRIVAL_TIME = {label: 'Happened at', hint: 'When the units arrived. Leave this empty if that was just now, or if the file has a column “Happened at”.', question: 'Did the units arrive'};
+const DATED_TODAY = 'This delivery has only today’s date, so a count of today that you enter later would include it. If you counted before it arrived, enter its time of day.';
 
-const isFirstCount = (reason) => reason.code === 'shipping-unknown';
-const lacksCountTime = (reason) => reason.hint?.options.some(({name}) => name === 'counted_at');
+const lacksCountTime = (reason) => hintsAt(reason, 'counted_at');
 const isExistingSKU = (reason) => reason.code === 'sku-exists';
-const isObjection = (reason) => reason.hint?.options.some(({name}) => name === 'allow');
+const isObjection = (reason) => hintsAt(reason, 'allow');
+const isOnDayOfCount = (reason) => hintsAt(reason, 'same_day');
+const lacksArrivalTime = (reason) => reason.code === 'may-be-counted' && hintsAt(reason, 'happened_at');
 const linesOf = (reason) => (reason.lines ? `${reason.count === 1 ? 'Line' : 'Lines'} ${reason.lines}` : units(reason.count, 'omitted SKU'));
 
 // rejectedRows counts the rejected rows, except for those whose SKUs exist exactly as the rows would create them.
@@ -54,25 +55,28 @@ export function importer(/** @type {() => void} */ done) {
   const close = el('button', {type: 'button', onclick: () => { clearTimeout(typingTimer); element.hidden = true; }}, 'Close');
   const back = el('button', {type: 'button', hidden: true, onclick: () => undoImport(applied.id, `Imported ${file.name}.`)}, 'Undo import');
   const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy));
-  const [firstCount, recount] = [FIRST_COUNT, RECOUNT].map((kind) => countShipments(kind, () => look()));
-  const arrival = movementTimeQuestion(ARRIVAL_TIME, () => look());
-  const coverage = countCoverage();
+  const shipments = countShipments(() => look());
+  const arrival = movementTimeQuestion('When did the units arrive?', () => look());
+  const coverage = countCoverage(() => look());
   const objections = objectionList();
-  const form = el('form', {onchange: (event) => change(event), onsubmit: (event) => event.preventDefault()}, meaning, arrival.element, coverage.element, firstCount.element, recount.element, objections.element, opening, el('p.fate', {}, fate), el('p.actions', {}, go, back, close));
+  const form = el('form', {onchange: (event) => change(event), onsubmit: (event) => event.preventDefault()}, meaning, arrival.element, coverage.element, shipments.element, objections.element, opening, el('p.fate', {}, fate), el('p.actions', {}, go, back, close));
   const element = el('section.result.card', {hidden: true}, head, read.questions.element, found, read.element, form);
   let [file, plan, applied, previewing, latest] = [null, null, null, null, 0];
   let wasInterrupted = false; // An attempt to import the file has an unknown outcome.
   let previewedReference = '';
   let typingTimer;
-  const shipmentAnswer = (section) => (numbers.value === 'count' ? section.parameter() : undefined);
-  const sectionWithEverything = () => [firstCount, recount].find((section) => shipmentAnswer(section) === 'all');
-  const arrivalAnswer = () => (numbers.value === 'delivery' ? arrival.answer({isDelivery: true}) : {});
+  const shipmentAnswer = () => (numbers.value === 'count' ? shipments.parameters() : {});
+  const hasEverythingLeft = () => shipmentAnswer().shipped === 'all';
+  const arrivalAnswer = () => (numbers.value === 'delivery' && form.elements.delivery.value.trim() ? arrival.answer('import') : {});
 
   // change previews again. An override covers the objections that the user has seen, so it ends if the import's meaning changes.
   // A click on the import button takes the focus from the reference. That must not start a preview, which would hide the button.
   const change = (event) => {
     if (event.target.name === 'delivery' && event.target.value === previewedReference) return;
-    if (meaning.contains(event.target)) objections.show([]);
+    if (meaning.contains(event.target)) {
+      objections.show([]);
+      coverage.forgetOverride();
+    }
     look();
   };
 
@@ -88,18 +92,8 @@ export function importer(/** @type {() => void} */ done) {
 
   // placeCountTime shows “Counted at” below the answer “Everything”, which covers the orders up to that time.
   const placeCountTime = () => {
-    const previous = sectionWithEverything()?.questionElement() ?? reference;
+    const previous = hasEverythingLeft() ? shipments.questionElement() : reference;
     if (previous.nextSibling !== counted) previous.after(counted);
-  };
-
-  // askAboutShipments shows the questions while the file counts SKUs with unshipped orders, and the stock that the answers leave.
-  // A question stays while its answer is sent. It returns the sentence that says what an answer lacks, if anything.
-  const askAboutShipments = (s) => {
-    const lacking = [
-      firstCount.update(Boolean(shipmentAnswer(firstCount) || s?.reasons.some(isFirstCount)), s?.shipments),
-      recount.update(Boolean(s?.recount_shipments) || (shipmentAnswer(recount) ?? 'none') !== 'none', s?.recount_shipments),
-    ];
-    return lacking.find(Boolean) ?? '';
   };
 
   // askAboutQuantities returns the question about the meaning of the quantities, or about the time of their count.
@@ -110,19 +104,20 @@ export function importer(/** @type {() => void} */ done) {
     return booked.hidden || form.elements.booked.checked ? 'Enter the time of the count.' : `Enter the time of the count, or select “${booked.textContent.trim()}”.`;
   };
 
-  // askAboutArrival returns the question for a restock of SKUs that were counted recently.
+  // askAboutArrival returns the question for a restock whose time does not show whether a count includes it.
   const askAboutArrival = (s) => {
-    if (s && !arrivalAnswer().happened_at) arrival.showCounts(s);
+    if (s && !arrivalAnswer().happened_at) arrival.setReason(withoutOverride(s.reasons.find(lacksArrivalTime)?.detail ?? ''));
     const answer = arrivalAnswer();
     if (typeof answer === 'string') return answer;
-    // A count from earlier today that is entered later would hide a delivery that has only the date.
-    return s?.dated_today ? `The file has today’s date without a time. Enter the time under “${ARRIVAL_TIME.label}”.` : '';
+    const onDayOfCount = s?.reasons.find(isOnDayOfCount);
+    return onDayOfCount ? arrival.askSameDay(onDayOfCount.detail) : '';
   };
 
-  // showObjections lists the objections to rows. The question about a recent count comes first, because its answer may end one.
+  // showObjections lists the objections to rows, apart from those that have their own question.
   const showObjections = (s, asksAboutArrival) => {
-    const reasons = (s?.reasons ?? []).filter((reason) => isObjection(reason) && !(asksAboutArrival && reason.code === 'may-be-counted'));
-    objections.showRemaining(reasons.map((reason) => ({code: reason.code, detail: `${linesOf(reason)}: ${reason.detail}`})));
+    const hasQuestion = (reason) => emptiesCatalog(reason) || (asksAboutArrival && reason.code === 'may-be-counted');
+    const reasons = (s?.reasons ?? []).filter((reason) => isObjection(reason) && !hasQuestion(reason));
+    objections.showRemaining(reasons.map((reason) => ({code: reason.code, detail: `${linesOf(reason)}: ${withoutOverride(reason.detail)}`})));
   };
 
   const limitsByDelivery = new Map(); // The pre-order limits that the attempts to import each delivery have lowered.
@@ -133,8 +128,8 @@ export function importer(/** @type {() => void} */ done) {
     const counts = f.numbers === 'count';
     const query = Object.entries({
       ...read.parameters(), ...more, existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: !booked.hidden && f.booked && 'now', counted_at: counts && wholeSecond(f.counted_at),
-      shipped: shipmentAnswer(firstCount), recount_shipped: shipmentAnswer(recount), happened_at: arrivalAnswer().happened_at,
-      empty: f.empty, missing: f.counted_at && f.missing, allow: objections.allow(),
+      ...shipmentAnswer(), happened_at: arrivalAnswer().happened_at, same_day: arrivalAnswer().same_day,
+      empty: f.empty, missing: f.counted_at && f.missing, allow: [objections.allow(), coverage.allow()].filter(Boolean).join(','),
       delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
     }).filter(([, value]) => value);
     const headers = {'Content-Type': 'application/octet-stream', Accept: 'application/json, application/x-ndjson'}; // with NDJSON, Import-Id comes before the changes
@@ -149,7 +144,7 @@ export function importer(/** @type {() => void} */ done) {
     [element.hidden, go.hidden, meaning.hidden, reference.hidden] = [false, true, false, numbers.value !== 'delivery'];
     back.hidden = true;
     counted.hidden = numbers.value !== 'count';
-    booked.hidden = counted.hidden || Boolean(sectionWithEverything());
+    booked.hidden = counted.hidden || hasEverythingLeft();
     arrival.show(!reference.hidden);
     coverage.show(!counted.hidden);
     placeCountTime();
@@ -167,11 +162,12 @@ export function importer(/** @type {() => void} */ done) {
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
     const doubts = read.questions.hasUnanswered();
     const arrivalQuestion = askAboutArrival(s);
-    const unanswered = [askAboutShipments(s), askAboutQuantities(s), coverage.update(s), arrivalQuestion].find(Boolean);
+    const unanswered = [shipments.update(s, !counted.hidden), askAboutQuantities(s), coverage.update(s), arrivalQuestion].find(Boolean);
     showObjections(s, Boolean(arrivalQuestion));
     text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : ''));
     if (!unanswered && !lacks && !doubts && s?.reasons.some(isExistingSKU)) fate.append(` Some SKUs already exist. ${MEANING_ADVICE} to import them too.`);
     if (s?.repeated && s.created + s.changed === 0) fate.append(' This delivery has already been added.');
+    if (s?.dated_today && !unanswered && !arrivalAnswer().same_day) fate.append(` ${DATED_TODAY}`);
     fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
     // A count with a time is recorded even if it matches the stock, because it includes the movements before that time.
@@ -229,10 +225,10 @@ export function importer(/** @type {() => void} */ done) {
     read.questions.reset();
     applied = s;
     back.hidden = !s.id;
-    found.replaceChildren(...goods(s), ...shipmentResults(s));
+    found.replaceChildren(...goods(s), ...(shipmentAnswer().shipped ? shipmentTables(s) : []));
     text(fate, fateOf(s));
     fate.className = '';
-    go.hidden = opening.hidden = meaning.hidden = firstCount.element.hidden = recount.element.hidden = true;
+    go.hidden = opening.hidden = meaning.hidden = shipments.element.hidden = true;
     arrival.show(false);
     coverage.show(false);
     objections.show([]);
@@ -246,12 +242,13 @@ export function importer(/** @type {() => void} */ done) {
   };
   return {element, undone, plan(/** @type {File} */ chosen) {
     file = chosen;
-    firstCount.reset();
-    recount.reset();
-    arrival.showCounts({});
+    shipments.reset();
+    coverage.forgetOverride();
     objections.show([]);
     wasInterrupted = false;
     form.reset();
+    arrival.setReason('');
+    arrival.forgetSameDay();
     read.reset();
     return look();
   }};
@@ -267,7 +264,7 @@ function initialStock({units: stock, rules}) {
 const status = (outcome, shortfall) => (shortfall > 0 ? fixedBadge(shortfallStatus(shortfall)) : outcome);
 
 // ASKED_WARNINGS come with a question, which the page shows instead.
-const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale', 'shipped-ignored'];
+const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale'];
 
 const shortfallOf = (s) => s.warnings?.find((warning) => warning.code === 'shortfall');
 
@@ -295,7 +292,7 @@ function goods(s, setMappings) {
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
     s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);
-  const isAsked = (reason) => isFirstCount(reason) || isObjection(reason) || isEmptyCount(reason) || (lacksCountTime(reason) && s.changed + s.same === 0) || (lacksMeaning(s) && isExistingSKU(reason));
+  const isAsked = (reason) => isShippingUnknown(reason) || isObjection(reason) || isOnDayOfCount(reason) || isEmptyCount(reason) || (lacksCountTime(reason) && s.changed + s.same === 0) || (lacksMeaning(s) && isExistingSKU(reason));
   const reasons = s.reasons.filter((reason) => !s.dry_run || !isAsked(reason)); // A preview asks about these rows instead.
   const shortfall = shortfallOf(s);
   const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code) && w !== shortfall), s.cannot_undo && {detail: s.cannot_undo}].filter(Boolean);

@@ -1,126 +1,147 @@
 // @ts-check
-// The time of a stock movement, and the question whether the movement came before a recent inventory count. A count
-// includes every movement up to its own time, so a late movement without a time would be applied twice.
+// The time of a stock movement. The stock on hand is the last count plus the movements after it, so a late movement without
+// a time would be applied twice.
 import {serverNow} from './server-clock.js';
-import {el, field, joinWithAnd, json, newKey, skuPath, soon, text, units, when} from './ui.js';
+import {el, field, json, local, newKey, radioOption, soon, text, units, when} from './ui.js';
 
-/** @typedef {{skus: number, sku: string, counted_at: string}} RecentCounts */
-/** @typedef {{recent_counts?: RecentCounts, last_count?: {sku: string, counted_at: string}}} Counts */
-/** @typedef {{happened_at?: string}} MovementTime */
-/**
- * @typedef {object} Wording
- * @property {string} label names the time field.
- * @property {string} hint explains the time field.
- * @property {string} question is followed by "before the count?".
- * @property {string} [afterMeans] explains the answer "After the count".
- */
+/** @typedef {{happened_at?: string, same_day?: string}} MovementTime */
+/** @typedef {{last_count?: {sku: string, counted_at: string}, objections?: {code: string}[]}} DryRun */
+/** @typedef {'import' | 'restock' | 'removal'} RequestKind A restock and a removal are bulk changes, which accept no date alone. */
 
 const END_OF_SECOND_MS = 999; // The time of a count also means the end of its second.
-const EARLIEST_TIME = '2000-01-02T00:00';
-const MAX_READ_SKUS = 100;
-const MAX_NAMED_SKUS = 5;
+const EARLIEST_DATE = '2000-01-02';
+const RECENT_COUNT_MS = 7 * 24 * 3_600_000; // The server objects to an undated delivery for as long, but never to a removal.
 
 /**
- * movementTimeQuestion returns the optional time field. Once it knows of a recent count, it also shows the question,
- * which has no preselected answer. It only names an older count.
- * @param {Wording} wording
+ * movementTimeQuestion returns the optional fields for a date and a time of day. After a recent count, they become a question
+ * without a preselected answer.
+ * @param {string} question asks when the movement happened.
  * @param {() => void} [onChange] is called when the user has changed the answer.
  */
-export function movementTimeQuestion({label, hint, question, afterMeans = 'The stock on hand changes.'}, onChange) {
-  /** @type {RecentCounts | undefined} */
-  let recent;
+export function movementTimeQuestion(question, onChange) {
   let latestCheck = 0;
+  let countedAt = 0;
   /** @type {string | undefined} */
-  let timeAfterCount;
-  const choice = (/** @type {string} */ value, /** @type {string} */ name, /** @type {string} */ explanation) =>
-    el('label.option', {}, el('input', {type: 'radio', name: 'order', value}), ` ${name}`, el('small.note', {}, explanation));
-  const before = choice('before', 'Before the count', '');
-  const after = choice('after', 'After the count', afterMeans);
-  const legend = el('legend');
-  const choices = el('fieldset.count-order', {}, legend, before, after);
-  const notice = el('div.notice.warning', {hidden: true}, choices);
-  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
-  const time = field(`${label} (${zone})`, {name: 'happened_at', type: 'datetime-local', step: 'any'}, hint);
-  const olderCount = el('p.note', {hidden: true});
-  const element = el('fieldset.movement-time', {}, el('div', {ariaLive: 'polite'}, notice, olderCount), time);
+  let timeOfJustNow; // A retry must have the same time.
+  const note = el('p.note');
+  const justNow = radioOption('when', 'now', 'Just now');
+  const earlier = radioOption('when', 'earlier', 'Earlier');
+  const date = field('Date', {name: 'happened_on', type: 'date'}, '');
+  const time = field(`Time of day (${Intl.DateTimeFormat().resolvedOptions().timeZone})`, {name: 'happened_time', type: 'time', step: 'any'}, '');
+  const fields = el('div.date-and-time', {}, date, time);
+  const whenQuestion = el('div', {}, el('fieldset.answers', {}, el('legend', {}, question), note, justNow, earlier, fields));
+  const before = radioOption('same_day', 'before', 'Before that time', 'The stock on hand already includes these units, and stays as it is.');
+  const after = radioOption('same_day', 'after', 'After that time', 'The units are added to the stock on hand.');
+  const sameDayLegend = el('legend');
+  const sameDayQuestion = el('div.notice', {hidden: true}, el('fieldset.answers', {}, sameDayLegend, before, after,
+    el('p.note', {}, 'If that differs between the SKUs, enter the date and the time of day above instead.')));
+  const element = el('fieldset.movement-time', {ariaLive: 'polite'}, whenQuestion, sameDayQuestion);
   element.addEventListener('change', (/** @type {Event} */ event) => {
     event.stopPropagation();
-    highlightIfUnanswered();
+    if (whenQuestion.contains(event.target)) forgetSameDay();
+    render();
     onChange?.();
   });
 
-  function highlightIfUnanswered() {
-    notice.classList.toggle('warning', typeof answer() === 'string');
+  const isRequired = () => !justNow.hidden;
+  const sameDayAnswer = () => [before, after].find(({control}) => control.checked)?.control.value;
+
+  function render() {
+    fields.hidden = isRequired() && !earlier.control.checked;
+    date.control.disabled = fields.hidden; // An incomplete value would block the form.
+    time.control.disabled = fields.hidden;
+    whenQuestion.classList.toggle('notice', isRequired());
+    whenQuestion.classList.toggle('warning', isRequired() && !justNow.control.checked && !earlier.control.checked);
+    sameDayQuestion.classList.toggle('warning', !sameDayAnswer());
   }
 
-  // showCounts must get the result of a dry run without a time, because other results omit the counts.
-  function showCounts(/** @type {Counts} */ {recent_counts: counts, last_count: last}) {
-    olderCount.hidden = !last || Boolean(counts);
-    if (last) text(olderCount, `The last count was on ${when(last.counted_at)} (${last.sku}). If the change came before it, fill in “${label}”.`);
-    if (counts?.counted_at !== recent?.counted_at) { // The answer was about another count.
-      before.control.checked = false;
-      after.control.checked = false;
-      timeAfterCount = undefined;
-    }
-    recent = counts;
-    notice.hidden = !counts;
-    if (!counts) return;
-    const isOne = counts.skus === 1;
-    const counted = isOne ? `${counts.sku} was counted` : `${units(counts.skus, 'SKU')} were counted recently, the last one`;
-    text(legend, `${counted} at ${soon(counts.counted_at)}. ${question} before ${isOne ? 'the' : 'that'} count?`);
-    text(before.lastChild, isOne ? 'The count already includes the change, so the SKU’s stock on hand stays as it is.'
-      : 'Enter the time below. SKUs that were counted after that time keep their stock on hand.');
-    highlightIfUnanswered();
+  function forgetSameDay() {
+    sameDayQuestion.hidden = true;
+    before.control.checked = false;
+    after.control.checked = false;
   }
 
-  /**
-   * @param {{isDelivery?: boolean}} [movement] A delivery after a recent count must state its time.
-   * @returns {MovementTime | string} the field for the request, or a sentence that says what is missing.
-   */
-  function answer({isDelivery = false} = {}) {
-    if (time.control.validity.badInput) return `Complete or clear “${label}”.`;
-    if (time.control.value) return typedAnswer();
-    if (recent && after.control.checked && isDelivery) {
-      // A preview and its import must have the same time.
-      timeAfterCount ??= new Date(Math.max(serverNow(), Date.parse(recent.counted_at) + 1)).toISOString();
-      return {happened_at: timeAfterCount};
+  // setReason requires an answer, and says why. An empty reason makes the fields optional.
+  function setReason(/** @type {string} */ reason) {
+    text(note, reason || 'Leave this empty if that was just now.');
+    justNow.hidden = !reason;
+    earlier.hidden = !reason;
+    justNow.control.checked &&= Boolean(reason);
+    earlier.control.checked = Boolean(reason) && !justNow.control.checked && (earlier.control.checked || Boolean(date.control.value));
+    render();
+  }
+
+  // showCounts requires an answer if the dry run of an undated bulk change has found a recent count.
+  function showCounts(/** @type {DryRun} */ {last_count: last, objections = []}) {
+    countedAt = last ? Date.parse(last.counted_at) : 0;
+    if (last && serverNow() - countedAt < RECENT_COUNT_MS) {
+      setReason(`${last.sku} was counted at ${soon(countedAt)}. That count includes everything that happened before it.`);
+    } else if (objections.some(({code}) => code === 'may-be-counted')) {
+      setReason('The stock was counted in the last seven days.');
+    } else {
+      setReason('');
+      if (last) note.append(` ${last.sku} was last counted on ${when(countedAt)}.`);
     }
-    if (!recent || after.control.checked) return {};
-    if (!before.control.checked) return 'Select “Before the count” or “After the count”.';
-    // The other SKUs may have been counted earlier, so the time of the last count would not do for them.
-    if (recent.skus > 1) return `Enter the time under “${label}”.`;
-    return {happened_at: new Date(recent.counted_at).toISOString()};
+  }
+
+  /** @returns {MovementTime} */
+  function answerForJustNow(/** @type {RequestKind} */ kind) {
+    if (kind === 'removal') return {};
+    if (kind === 'import') return {happened_at: 'now'};
+    timeOfJustNow ??= new Date(Math.max(serverNow(), countedAt + 1)).toISOString();
+    return {happened_at: timeOfJustNow};
   }
 
   /** @returns {MovementTime | string} */
-  function typedAnswer() {
-    const typed = new Date(time.control.value).getTime();
-    if (!(typed >= new Date(EARLIEST_TIME).getTime())) return `Check the year under “${label}”.`;
+  function answerWhen(/** @type {RequestKind} */ kind) {
+    if (justNow.control.checked) return answerForJustNow(kind);
+    if (isRequired() && !earlier.control.checked) return 'Select “Just now” or “Earlier”.';
+    if (date.control.validity.badInput || time.control.validity.badInput) return 'Complete the date and the time of day.';
+    const day = date.control.value;
+    if (!day) return isRequired() || time.control.value ? 'Enter the date.' : {};
+    if (day < EARLIEST_DATE || day.length > EARLIEST_DATE.length) return 'Check the year of the date.';
+    if (day > local(serverNow())) return 'That date is in the future. Enter an earlier one.';
+    if (!time.control.value) return kind === 'import' ? {happened_at: day} : 'Enter the time of day too.';
+    const typed = new Date(`${day}T${time.control.value}`).getTime();
     if (typed > serverNow()) return `${when(typed)} is in the future. Enter an earlier time.`;
-    const at = typed - typed % 1000 + END_OF_SECOND_MS;
-    const isBefore = recent !== undefined && at <= Date.parse(recent.counted_at);
-    if ((isBefore ? after : before).control.checked) {
-      return `${when(typed)} is ${isBefore ? 'not after' : 'after'} the count. Change the time or your answer.`;
-    }
-    return {happened_at: new Date(at).toISOString()};
+    return {happened_at: new Date(typed - typed % 1000 + END_OF_SECOND_MS).toISOString()};
   }
 
-  // checkCounts finds the recent counts of a bulk change that has no time, and returns its dry run. It throws if the
-  // counts cannot be read.
-  async function checkCounts(/** @type {object} */ change) {
-    const thisCheck = ++latestCheck;
-    const dryRun = await json('POST', 'v1/bulk?dry_run=true', {body: change, headers: {'Idempotency-Key': newKey()}});
-    if (dryRun.unchecked && !dryRun.recent_counts) throw new Error(`${dryRun.warning} Try again, or fill in “${label}”.`);
-    if (thisCheck === latestCheck) showCounts(dryRun);
-    return dryRun;
+  /**
+   * @param {RequestKind} kind
+   * @returns {MovementTime | string} the fields for the request, or a sentence that says what is missing.
+   */
+  function answer(kind) {
+    const movement = answerWhen(kind);
+    const sameDay = sameDayAnswer();
+    return typeof movement === 'object' && kind === 'import' && sameDay ? {...movement, same_day: sameDay} : movement;
   }
 
+  setReason('');
   return {
     element,
     answer,
+    isRequired,
+    setReason,
     showCounts,
-    checkCounts,
-    hasTypedTime: () => Boolean(time.control.value),
+    forgetSameDay,
+    hasDate: () => !fields.hidden && Boolean(date.control.value),
+
+    // checkCounts calls showCounts for the SKUs of a bulk change, and returns the dry run. It throws if the counts cannot be read.
+    async checkCounts(/** @type {object} */ selection) {
+      const thisCheck = ++latestCheck;
+      const dryRun = await json('POST', 'v1/bulk?dry_run=true', {body: {...selection, delta: 1}, headers: {'Idempotency-Key': newKey()}});
+      if (thisCheck === latestCheck) showCounts(dryRun);
+      return dryRun;
+    },
+
+    // askSameDay shows the server's question about a delivery that has only the date of a count. It returns the sentence that
+    // says what is missing.
+    askSameDay(/** @type {string} */ detail) {
+      text(sameDayLegend, detail);
+      sameDayQuestion.hidden = false;
+      return 'Select “Before that time” or “After that time”.';
+    },
 
     // show also disables the hidden controls, because an incomplete time would block their form.
     show(/** @type {boolean} */ isShown) {
@@ -130,27 +151,8 @@ export function movementTimeQuestion({label, hint, question, afterMeans = 'The s
   };
 }
 
-/**
- * describeCountsSince returns the sentence about the SKUs whose last count includes a movement, or '' if there are none.
- * @param {MovementTime} movement
- * @param {{skus?: string[]}} selection
- */
-export async function describeCountsSince({happened_at: happenedAt}, {skus}) {
-  if (!happenedAt) return '';
-  const rule = `The stock on hand is unchanged for any SKU that was counted since ${soon(happenedAt)}.`;
-  if (!skus || skus.length > MAX_READ_SKUS) return rule;
-  /** @type {{sku: string, last_counted_at?: string}[] | undefined} */
-  const current = await Promise.all(skus.map((sku) => json('GET', skuPath(sku, '?consistency=strong')))).catch(() => undefined);
-  if (!current) return rule;
-  const counted = current.filter((sku) => Date.parse(sku.last_counted_at ?? '') >= Date.parse(happenedAt));
-  if (counted.length === 0) return '';
-  const names = counted.length > MAX_NAMED_SKUS ? units(counted.length, 'SKU') : joinWithAnd(counted.map(({sku}) => sku));
-  const latest = Math.max(...counted.map((sku) => Date.parse(sku.last_counted_at ?? '')));
-  return `The stock on hand of ${names} is unchanged, because the count of ${soon(latest)} already includes the change of ${soon(happenedAt)}.`;
-}
-
-// describeUntimedCounts returns the warning about the counts that cannot include a late movement, or '' if there are none.
-export function describeUntimedCounts(/** @type {{untimed_counts?: number}} */ {untimed_counts: skus}) {
+// describeIncluded returns the sentence about the SKUs whose stock already includes a movement, or '' if there are none.
+export function describeIncluded(/** @type {{included_in_count?: number, total?: number}} */ {included_in_count: skus, total}) {
   if (!skus) return '';
-  return `The last count of ${units(skus, 'SKU')} had no time. If this change came before that count, the stock has changed twice, so count again.`;
+  return `The stock on hand${total === 1 ? '' : ` of ${units(skus, 'SKU')}`} stays as it is, because a later count or the initial stock already includes these units.`;
 }

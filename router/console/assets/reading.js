@@ -13,7 +13,7 @@ const PARTS = {
   rows: 'Multiple rows for one SKU', skip: 'Rows to skip', sums: 'Rows that look like totals',
 };
 const VALUES = {add: 'Add up the rows', first: 'Use the first row', dmy: 'Day first', mdy: 'Month first', skip: 'Skip these rows', goods: 'Import as SKUs'};
-const KEPT = ['encoding', 'separator', 'sheet', 'heading', 'columns', 'decimal', 'dates', 'time_zone', 'rows', 'skip'];
+const KEPT = ['encoding', 'separator', 'sheet', 'heading', 'columns', 'decimal', 'dates', 'time_zone', 'skip']; // Repeated rows can mean something else in the next file.
 
 const sheetsOf = (r) => r.parts?.find((p) => p.parameter === 'sheet' && p.asked)?.options.map((o) => o.value) ?? []; // with a new one it asks again
 const formOf = (r) => `reading ${JSON.stringify([...r.columns.map((c) => c.heading), ...sheetsOf(r)])}`;
@@ -106,6 +106,7 @@ export function reading(/** @type {() => void} */ changed) {
     recall(r) {
       if (form || !r?.columns) return false;
       chosen = JSON.parse(localStorage.getItem(form = formOf(r))) ?? {};
+      delete chosen.rows; // An earlier release has saved this answer.
       const now = Object.fromEntries((r.parts ?? []).map((p) => [p.parameter, p]));
       if (!now.encoding?.asked) delete chosen.encoding; // the file is UTF-8
       for (const name of ['decimal', 'dates']) if (now[name] && !now[name].asked) delete chosen[name];

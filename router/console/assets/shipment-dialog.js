@@ -1,31 +1,27 @@
 // @ts-check
 // The dialog that marks orders as shipped. It marks orders only after it has shown the resulting stock.
-import {describeCountsSince, movementTimeQuestion} from './movement-time.js';
+import {describeIncluded, movementTimeQuestion} from './movement-time.js';
 import {shipmentQuestion, shipmentTable} from './shipments.js';
 import {ask, el, json, when} from './ui.js';
 
 /** @typedef {{sold_before: string, happened_at?: string}} Shipment */
+/** @typedef {{shipments?: import('./shipments.js').ShipmentReport, warning?: string, included_in_count?: number}} DryRun */
 
 const CONSEQUENCES = 'This can’t be undone. If an order that you mark is still in the warehouse, the next inventory count puts its units on sale again.';
 
-const TIME_WORDING = {
-  label: 'Left the warehouse at',
-  hint: 'Leave this empty if the orders have just left. Orders that were paid after this time are not marked.',
-  question: 'Did the orders leave',
-  afterMeans: 'The units are subtracted from the stock on hand. If some of the orders left before the count, mark those first.',
-};
-
 // describePreview returns the element for the result of a dry run.
-function describePreview(/** @type {{shipments?: import('./shipments.js').ShipmentReport, warning?: string}} */ {shipments, warning}) {
+function describePreview(/** @type {DryRun} */ dryRun) {
+  const {shipments} = dryRun;
+  const warning = describeIncluded(dryRun) || dryRun.warning; // The server's warning about a count has UTC times.
   const notice = warning ? el('p.notice.warning', {}, warning) : null;
-  if (shipments) return el('div', {}, notice, shipmentTable(shipments, 'Resulting stock'));
+  if (shipments) return el('div.caution', {}, notice, shipmentTable(shipments, 'Resulting stock'));
   return notice ?? el('p.notice', {}, 'No stock will change, because no sold units are on hand.');
 }
 
 /**
  * askWhatShipped opens the dialog.
  * @param {{name: string, select: object}} target
- * @param {(act: Shipment, done: (skus: string) => string) => Promise<unknown>} change applies the bulk change.
+ * @param {(act: Shipment, done: string) => Promise<unknown>} change applies the bulk change.
  */
 export function askWhatShipped(target, change) {
   /** @type {string | undefined} */
@@ -34,14 +30,16 @@ export function askWhatShipped(target, change) {
   const result = el('div', {role: 'status'});
   const caution = el('div.caution', {hidden: true}, el('p.notice.warning', {}, CONSEQUENCES));
   const question = shipmentQuestion('What has left the warehouse?', preview);
-  const time = movementTimeQuestion(TIME_WORDING, preview);
+  const time = movementTimeQuestion('When did the orders leave?', preview);
+  const twoShipments = el('p.note', {hidden: true}, 'If some of the orders left before the count and others after it, mark the earlier ones first.');
+  time.element.append(twoShipments);
 
   /** @returns {{shipment: Shipment, orders: string} | string} both answers, or a sentence that says what is missing. */
   function readAnswers() {
     const answer = question.answer();
     if (typeof answer === 'string') return answer;
     const {cutoff, orders} = answer;
-    const movement = orders ? time.answer() : {};
+    const movement = orders ? time.answer('removal') : {};
     if (typeof movement === 'string') return movement;
     const leftAt = movement.happened_at;
     if (!leftAt || Date.parse(cutoff) <= Date.parse(leftAt)) return {shipment: {sold_before: cutoff, ...movement}, orders};
@@ -64,6 +62,7 @@ export function askWhatShipped(target, change) {
       if (turn !== latestTurn) return;
       if (dryRun.unchecked && answer.orders) throw new Error(dryRun.warning);
       if (answer.orders && !answer.shipment.happened_at) time.showCounts(dryRun);
+      twoShipments.hidden = !time.isRequired();
       if (typeof readAnswers() === 'string') {
         await preview();
         return;
@@ -90,9 +89,7 @@ export function askWhatShipped(target, change) {
       if (JSON.stringify(shipment) !== previewed || previewed !== previewedShipment) {
         throw new Error('Nothing was changed, because the resulting stock is not known yet.');
       }
-      const counts = await describeCountsSince(shipment, target.select);
-      const outcome = orders ? `marked as shipped: ${orders}` : 'updated: no orders have shipped';
-      await change(shipment, (skus) => `${skus} ${outcome}. ${counts}`.trim());
+      await change(shipment, orders ? `marked as shipped: ${orders}` : 'updated: no orders have shipped');
     },
   });
 }

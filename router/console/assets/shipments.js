@@ -1,7 +1,7 @@
 // @ts-check
 // The question which orders have left the warehouse, and the table with the stock that an answer leaves.
 import {readServerTime} from './server-clock.js';
-import {count, el, field, stamp, text, units, when} from './ui.js';
+import {count, el, field, radioOption, stamp, text, units, when} from './ui.js';
 
 /** @typedef {{sku?: string, shipped: number, on_hand: number, committed: number, available: number}} Stock */
 /** @typedef {{skus: number, total: Stock, examples: Stock[]}} ShipmentReport */
@@ -20,21 +20,18 @@ const HEADINGS = ['SKU', 'Marked as shipped', 'On hand', 'Sold, not shipped', 'A
  * second in which the question was asked, because staff have not packed an order that arrives later.
  * @param {string} legend
  * @param {() => void} onChange is called when the result of answer may have changed.
- * @param {{everythingMeans?: string, name?: string}} [options] everythingMeans explains
- * “Everything” if it ends at another time. A second question in the same form needs its own name.
+ * @param {string} [everythingMeans] explains “Everything” if it ends at another time.
  */
-export function shipmentQuestion(legend, onChange, {everythingMeans, name = 'left'} = {}) {
+export function shipmentQuestion(legend, onChange, everythingMeans) {
   /** @type {number | undefined} */
   let askedAt;
-  const choice = (/** @type {string} */ value, /** @type {string} */ label, /** @type {string} */ explanation) =>
-    el('label.option', {}, el('input', {type: 'radio', name, value}), ` ${label}`, el('small.note', {}, explanation));
-  const nothing = choice('nothing', 'Nothing', 'All paid orders are still in the warehouse.');
-  const some = choice('some', 'The orders up to a time', 'If you are unsure, choose an earlier time.');
-  const everything = choice('everything', 'Everything', 'Reading the server’s time…');
+  const nothing = radioOption('left', 'nothing', 'Nothing', 'All paid orders are still in the warehouse.');
+  const some = radioOption('left', 'some', 'The orders up to a time', 'If you are unsure, choose an earlier time.');
+  const everything = radioOption('left', 'everything', 'Everything', 'Reading the server’s time…');
   const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
   const time = field(`Orders paid before (${zone})`, {name: 'paid_before', type: 'datetime-local', step: 'any', disabled: true}, '');
   time.hidden = true;
-  const element = el('fieldset.shipped', {}, el('legend', {}, legend), nothing, some, time, everything);
+  const element = el('fieldset.answers.shipped', {}, el('legend', {}, legend), nothing, some, time, everything);
   element.addEventListener('change', (/** @type {Event} */ event) => {
     event.stopPropagation();
     time.hidden = !some.control.checked;

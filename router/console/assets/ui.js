@@ -269,6 +269,10 @@ export async function attempt(button, work, refused = (message) => say(message, 
 // field is an input with its name above.
 export const field = (name, props, hint) => el('label.field', {}, el('span', {}, name), el('input', props), hint ? el('small.note', {}, hint) : null);
 
+// radioOption is one answer to a question, with an optional explanation below.
+export const radioOption = (name, value, label, explanation = '') =>
+  el('label.option', {}, el('input', {type: 'radio', name, value}), ` ${label}`, explanation ? el('small.note', {}, explanation) : null);
+
 let dialogCount = 0; // A dialog can open above another one, so each heading needs its own ID.
 
 // ask opens a dialog with fields. When it is sent, done gets the values by name; what it refuses shows

@@ -1,4 +1,4 @@
-// The console's names for the API's fields and options. The console shows the API's messages unchanged, and adds these
+// The console's names for the API's fields and options. The console shows the API's messages, and adds these
 // names from the structured parts of an error.
 import {POLICY_LABELS} from './policy-fields.js';
 
@@ -11,14 +11,15 @@ const LABELS = new Map(Object.entries({
   counted_at: 'Counted at',
   delivery: 'Restock reference',
   delta: 'Units to add',
-  happened_at: 'Happened at',
+  happened_at: 'Date',
   heading: 'Header row',
   id: 'Change ID',
   on_hand: 'On hand',
   opens_at: POLICY_LABELS.sale_starts_at,
   reason: 'Reason',
-  recount_shipped: 'Which of those orders had left the warehouse when you counted?',
-  reference: 'Reference',
+  recount_shipped: 'Orders paid before',
+  reference: 'Reason',
+  shipped: 'Orders paid before',
   sku: 'SKU',
 }));
 
@@ -34,8 +35,7 @@ const CONTROLS = new Map(Object.entries({
   delivery: '“Restock reference”',
   encoding: FILE_SETTINGS,
   existing: '“Import quantities as”, “Update policies and names of existing SKUs”',
-  happened_at: '“Happened at”',
-  recount_shipped: '“Which of those orders had left the warehouse when you counted?”',
+  happened_at: '“When did the units arrive?”',
   rows: FILE_SETTINGS,
   skip: FILE_SETTINGS,
   sums: FILE_SETTINGS,
@@ -57,11 +57,18 @@ function controlsOf(/** @type {Hinted} */ {hint}) {
 // needsFileSettings reports whether the user resolves an error under “File settings”.
 export const needsFileSettings = (/** @type {Hinted} */ error) => controlsOf(error).includes(FILE_SETTINGS);
 
+// withoutOverride removes the API's advice on overriding an objection, for which the console has a checkbox.
+export const withoutOverride = (/** @type {string} */ message) => message.replace(/ If the change is intended, allow [a-z,-]+\./, '');
+
+// hintsAt reports whether the hint of an error or a warning names a parameter.
+export const hintsAt = (/** @type {Hinted | undefined} */ error, /** @type {string} */ parameter) =>
+  Boolean(error?.hint?.options.some(({name}) => name === parameter));
+
 // withAdvice returns the message of an error or a warning, followed by the controls that resolve it.
 export function withAdvice(/** @type {string} */ message, /** @type {Hinted} */ error) {
   const controls = controlsOf(error);
   const advice = controls.length ? `Related settings: ${controls.join(', ')}.` : ADVICE_BY_CODE.get(error.code);
-  return advice ? `${message} ${advice}` : message;
+  return [withoutOverride(message), advice].filter(Boolean).join(' ');
 }
 
 // fieldLabel returns the quoted label for a parameter or a JSON Pointer. It returns the name if there is no label.
