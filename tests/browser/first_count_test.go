@@ -15,7 +15,10 @@ func TestFirstCount(t *testing.T) {
 		step{"dialog", b.checkShipmentDialog},
 		step{"shortfall", b.checkCountWithShortfall},
 		step{"late movements", b.checkLateMovements},
+		step{"next drop", b.checkNextDropAfterCount},
 		step{"later count", b.checkLaterCount},
+		step{"first and later count", b.checkFirstAndLaterCount},
+		step{"reported shipments", b.checkCountWithReportedShipments},
 	)
 }
 
@@ -30,7 +33,7 @@ func (b *browser) sellFourOfTen(sku string) string {
 	return b.fieldTime(between)
 }
 
-// expectResultingStock waits for the shipped, on-hand, committed and available units in the first row of the preview.
+// expectResultingStock waits for the shipped, on-hand, committed and available units in the first row of each table of the preview.
 func (b *browser) expectResultingStock(within, want string) {
 	b.t.Helper()
 	b.waitFor(fmt.Sprintf(`[...document.querySelectorAll('%s .shipments tbody tr:first-child td')]
@@ -58,19 +61,19 @@ func (b *browser) checkFirstCountImport() {
 	b.waitForText("What had left the warehouse when you counted?")
 	b.expectButtons(nil, []string{"Import 1 SKU", "Import 2 SKUs"})
 	b.checkViewModes("first-count-question")
-	b.click(".first-count [value=everything]")
+	b.click(".count-shipments [value=everything]")
 	b.waitForText("Enter the time of the count.")
 	b.expectButtons(nil, []string{"Import 1 SKU", "Import 2 SKUs"})
-	b.waitFor(`!document.querySelector('.first-count').hidden`)
-	b.fill(".first-count [name=counted_at]", between)
+	b.waitFor(`!document.querySelector('.count-shipments').hidden`)
+	b.fill(".count-shipments [name=counted_at]", between)
 	b.expectResultingStock(".result", "1 9 3 6")
-	b.fill(".first-count [name=counted_at]", "")
+	b.fill(".count-shipments [name=counted_at]", "")
 	b.waitForText("Enter the time of the count.")
-	b.click(".first-count [value=some]")
-	b.fill(".first-count [name=paid_before]", between)
+	b.click(".count-shipments [value=some]")
+	b.fill(".count-shipments [name=paid_before]", between)
 	b.expectResultingStock(".result", "1 9 3 6")
 	b.checkViewModes("first-count-preview")
-	b.click(".first-count [value=nothing]")
+	b.click(".count-shipments [value=nothing]")
 	b.expectResultingStock(".result", "0 9 4 5")
 	b.expectStock("mug", "10 4 6")
 	b.clickButton("Import 2 SKUs")
@@ -91,8 +94,8 @@ func (b *browser) checkShipmentDialog() {
 	b.fill("dialog [name=paid_before]", "2131-01-01T00:00")
 	b.waitForText("is in the future")
 	b.fill("dialog [name=paid_before]", between)
-	b.waitForText("Did the orders leave before the count?")
-	b.click("dialog [value=after]")
+	b.waitForText(askedWhen)
+	b.click("dialog [value=now]")
 	b.expectResultingStock("dialog", "1 9 3 6")
 	b.checkViewModes("mark-as-shipped")
 	b.expectStock("jug", "10 4 6")
@@ -101,12 +104,44 @@ func (b *browser) checkShipmentDialog() {
 	b.expectStock("jug", "9 3 6")
 }
 
+// checkFirstAndLaterCount answers once for a SKU without shipments, and for one that has been counted before.
+func (b *browser) checkFirstAndLaterCount() {
+	b.sellAndCount("pan", 10)
+	b.sellFourOfTen("wok")
+	b.waitForSecondAfter("wok", b.shardTime("wok"))
+	b.uploadFile("both.csv", "sku,on_hand\npan,10\nwok,6\n")
+	b.setImportOption("numbers", "count")
+	b.setImportOption("counted_at", b.fieldTime(b.shardTime("wok")))
+	b.waitForText("Select what has left the warehouse.")
+	b.click(".count-shipments [value=everything]")
+	b.expectResultingStock(".result", "4 6 0 6 4 10 0 10")
+	b.checkViewModes("first-and-later-count")
+	b.click(".count-shipments [name=still_here]")
+	b.expectResultingStock(".result", "4 6 0 6 0 10 4 6")
+	b.clickButton("Import 1 SKU")
+	b.expectStock("wok", "6 0 6")
+	b.expectStock("pan", "10 4 6")
+}
+
+// checkCountWithReportedShipments ships a single order. Neither a first count nor a later one then meets a question.
+func (b *browser) checkCountWithReportedShipments() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/lid", `{"on_hand":10}`, nil)
+	b.mustBuy(`{"sku":"lid","quantity":4}`)
+	b.callAPI("POST", b.dataURL+"/v1/reservations/"+b.mustBuy(`{"sku":"wok","quantity":1}`)+"/ship", "", nil)
+	b.previewCount("lids.csv", "lid,9\npan,8\n")
+	b.expectButtons([]string{"Import 2 SKUs"}, nil)
+	b.waitFor(`document.querySelector('.count-shipments').hidden`)
+	b.clickButton("Import 2 SKUs")
+	b.expectStock("lid", "9 4 5")
+	b.expectStock("pan", "8 4 4")
+}
+
 func (b *browser) checkCountWithShortfall() {
 	b.visit("/#/skus", skuListReady)
 	b.previewCount("short.csv", "demo,900\njug,1\n")
 	b.waitFor(`document.querySelector('.result .notice.critical')?.textContent.includes('1 SKU ("jug") with a shortfall of 2 units')`)
 	b.checkViewModes("import-shortfall")
-	b.click(".recount [value=nothing]")
+	b.click(".count-shipments [value=nothing]")
 	b.clickButton("Import 2 SKUs")
 	b.waitForMessage("with a shortfall of 2 units")
 	b.visit("/#/skus?filter=shortfall", skuListReady)

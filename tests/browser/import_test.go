@@ -23,6 +23,7 @@ func TestImports(t *testing.T) {
 		step{"files", b.checkStockFiles},
 		step{"mapping", b.checkImportMapping},
 		step{"questions", b.checkImportQuestions},
+		step{"repeated rows", b.checkRepeatedRowsAreNotSaved},
 		step{"caption", b.checkCaptionQuestion},
 		step{"subtotal", b.checkSubtotalQuestion},
 		step{"not for sale", b.checkNotForSaleQuestion},
@@ -245,6 +246,17 @@ func (b *browser) checkImportQuestions() {
 	}
 	b.uploadFile("case.csv", "sku,qty\nwine-1,3\n")
 	b.waitFor(`document.querySelector('.objections')?.textContent.includes('WINE-1')`)
+}
+
+// checkRepeatedRowsAreNotSaved imports two files with the same headings, each with two rows for one SKU.
+func (b *browser) checkRepeatedRowsAreNotSaved() {
+	b.visit("/#/skus", skuListReady)
+	b.uploadFile("duplicate.csv", "sku,on_hand\nTONG-1,6\nTONG-1,6\n")
+	b.setImportOption("rows", "first")
+	b.importOneNewSKU()
+	b.uploadFile("shelves.csv", "sku,on_hand\nTONG-2,6\nTONG-2,14\n")
+	b.waitForText("File settings (input needed)")
+	b.expectButtons(nil, []string{"Import 1 SKU"})
 }
 
 // checkCaptionQuestion confirms that a column with text above its heading contains stock. Neither that confirmation

@@ -2,6 +2,7 @@ package browser
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -24,63 +25,98 @@ func (b *browser) fieldTime(at time.Time) string {
 	return eval[string](b, fmt.Sprintf(`import('./console/ui.js').then(({local}) => local(%d))`, at.UnixMilli()))
 }
 
-// checkLateMovements enters two deliveries and a shipment that a count already includes, and one delivery that it does not.
+// fillTime enters a result of fieldTime, or only a date, as the time of a stock movement.
+func (b *browser) fillTime(within, at string) {
+	b.t.Helper()
+	date, timeOfDay, _ := strings.Cut(at, "T")
+	b.fill(within+" [name=happened_on]", date)
+	b.fill(within+" [name=happened_time]", timeOfDay)
+}
+
+// askedWhen is the message for a movement after a recent count, until the user has said when it happened.
+const askedWhen = "Select “Just now” or “Earlier”."
+
+// checkLateMovements enters a delivery, a loss and a shipment that a count already includes, and a delivery that it does not.
 func (b *browser) checkLateMovements() {
 	beforeCount := b.sellAndCount("cup", 30)
 	b.visit("/#/skus?search=cup", skuListReady+` && document.querySelector('.names tbody tr')`)
-	submitRestock := func() {
+	submitRestock := func(units string) {
+		b.waitFor(noDialog)
 		b.selectShownSKUs()
 		b.clickButton("Restock")
-		b.fill("dialog [name=quantity]", "20")
+		b.fill("dialog [name=quantity]", units)
 		b.clickButton("Update stock")
-		b.waitForText("Select “Before the count” or “After the count”.")
+		b.waitForText(askedWhen)
 	}
-	submitRestock()
+	submitRestock("20")
 	b.checkViewModes("restock-after-count")
-	b.click("dialog [value=before]")
+	b.click("dialog [value=earlier]")
+	b.fillTime("dialog", beforeCount[:len(time.DateOnly)])
 	b.clickButton("Update stock")
-	b.waitForMessage("Recorded a restock of 20 units for cup. The stock on hand of cup is unchanged")
+	b.waitForText("Enter the time of day too.")
+	b.fillTime("dialog", beforeCount)
+	b.clickButton("Update stock")
+	b.waitForMessage("Recorded a restock of 20 units for cup. The stock on hand stays as it is")
 	b.expectStock("cup", "30 4 26")
-	b.waitFor(`!document.querySelector('dialog[open]')`)
-	submitRestock()
-	b.click("dialog [value=after]")
-	b.fill("dialog [name=happened_at]", beforeCount)
+	submitRestock("-2")
+	b.click("dialog [value=earlier]")
+	b.fillTime("dialog", beforeCount)
 	b.clickButton("Update stock")
-	b.waitForText("is not after the count")
-	b.fill("dialog [name=happened_at]", "")
+	b.waitForMessage("Recorded a loss of 2 units for cup. The stock on hand stays as it is")
+	submitRestock("20")
+	b.click("dialog [value=now]")
 	b.clickButton("Update stock")
 	b.waitForMessage("Added 20 units to cup.")
 	b.expectStock("cup", "50 4 46")
-	b.waitFor(`!document.querySelector('dialog[open]')`)
+	b.waitFor(noDialog)
 
 	b.selectShownSKUs()
 	b.chooseFromMenu(".chosen", "Mark as shipped")
 	b.click("dialog [value=everything]")
-	b.waitForText("Did the orders leave before the count?")
+	b.waitForText(askedWhen)
 	b.mustBuy(`{"sku":"cup","quantity":1}`)
-	b.fill("dialog [name=happened_at]", beforeCount)
+	b.click("dialog [value=earlier]")
+	b.fillTime("dialog", beforeCount)
 	b.expectResultingStock("dialog", "4 50 1 49")
 	b.checkViewModes("shipment-before-count")
 	b.clickButton("Mark as shipped")
-	b.waitForMessage("The stock on hand of cup is unchanged")
+	b.waitForMessage("The stock on hand stays as it is")
 	b.expectStock("cup", "50 1 49")
 
 	b.uploadFile("note.csv", "sku,quantity\ncup,4\n")
 	b.setImportOption("numbers", "delivery")
 	b.setImportOption("delivery", "DN-7")
-	b.waitForText("Did the units arrive before the count?")
+	b.waitForText(askedWhen)
 	b.expectButtons(nil, []string{"Import 1 SKU"})
 	b.checkViewModes("import-after-count")
-	b.click(".result [value=before]")
+	b.click(".result [value=earlier]")
+	b.fillTime(".result", beforeCount)
 	b.clickButton("Import 1 SKU")
 	b.waitForMessage("1 SKU updated")
 	b.screenshotPage("light-import-included")
 	b.expectStock("cup", "50 1 49")
-	b.visit("/#/diary?search=cup", `document.body.innerText.match(/Happened at/g)?.length === 4`)
+	b.visit("/#/diary?search=cup", `document.body.innerText.match(/Happened at/g)?.length === 5`)
 	b.screenshotPage("light-dated-changes")
 }
 
-// checkLaterCount counts a SKU that has a reported shipment, and that was restocked since the count.
+// checkNextDropAfterCount adds the units of a drop to a SKU that has just been counted.
+func (b *browser) checkNextDropAfterCount() {
+	b.sellAndCount("urn", 6)
+	b.selectOnly("urn")
+	b.chooseFromMenu(".chosen", "Next drop")
+	b.fill("dialog [name=start]", "2099-01-05T20:00")
+	b.fill("dialog [data-sku=urn]", "10")
+	b.clickButton("Schedule drop")
+	b.waitForText(askedWhen)
+	b.checkViewModes("next-drop-after-count")
+	b.expectSKU("urn", `!sku.sale_starts_at`)
+	b.click("dialog [value=now]")
+	b.clickButton("Schedule drop")
+	b.waitForMessage("Added 10 units.")
+	b.expectSKU("urn", `sku.on_hand === 16`)
+}
+
+// checkLaterCount counts a SKU again, which was restocked since that count.
 func (b *browser) checkLaterCount() {
 	b.sellAndCount("pot", 10)
 	countedAt := b.shardTime("pot")
@@ -90,10 +126,10 @@ func (b *browser) checkLaterCount() {
 	b.setImportOption("numbers", "count")
 	b.setImportOption("counted_at", b.fieldTime(countedAt))
 	b.waitForText("Select what has left the warehouse.")
-	b.click(".recount [value=nothing]")
-	b.expectResultingStock(".recount", "0 26 4 22")
-	b.click(".recount [value=everything]")
-	b.expectResultingStock(".recount", "4 26 0 26")
+	b.click(".count-shipments [value=nothing]")
+	b.expectResultingStock(".result", "0 26 4 22")
+	b.click(".count-shipments [value=everything]")
+	b.expectResultingStock(".result", "4 26 0 26")
 	const explanation = "pot: 6 counted, +20 from restocks, shipments and other movements since"
 	b.waitForText(explanation)
 	b.checkViewModes("later-count")

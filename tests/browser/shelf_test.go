@@ -23,7 +23,7 @@ func TestStockEqualsShelf(t *testing.T) {
 	t.Parallel()
 	b := &shelfTest{browser: openBrowser(t, startDevCluster(t, "--nodes", "1"))}
 	file := "sku,on_hand\n"
-	for _, sku := range strings.Fields("copied v-4 x-1 x-2 edited today late typed recount unreported n-4 lost empty-1 empty-2") {
+	for _, sku := range strings.Fields("copied v-4 x-1 x-2 edited today late typed recount unreported n-4 lost dated filed empty-1 empty-2") {
 		file += sku + ",100\n"
 	}
 	for i := range pagedSKUs {
@@ -36,7 +36,7 @@ func TestStockEqualsShelf(t *testing.T) {
 	b.visit("/#/skus", skuListReady)
 	b.runSteps(
 		step{"copied row", b.checkCopiedRow},
-		step{"initial stock as a restock", b.checkInitialStockAsRestock},
+		step{"delivery that equals the initial stock", b.checkDeliveryEqualToInitialStock},
 		step{"later change", b.checkChangeAfterExport},
 		step{"dropped edit", b.checkDroppedEdit},
 		step{"date of today", b.checkDeliveryOfToday},
@@ -47,9 +47,12 @@ func TestStockEqualsShelf(t *testing.T) {
 		step{"lost request", b.checkLostRequest},
 		step{"unreported shipments", b.checkUnreportedShipments},
 		step{"late delivery", b.checkLateDelivery},
+		step{"day of a count", b.checkDeliveryOnDayOfCount},
+		step{"file on the day of a count", b.checkFileOnDayOfCount},
 		step{"letter case", b.checkReferenceInOtherCase},
 		step{"select all", b.checkDeliveryForAll},
 		step{"before the creation", b.checkDeliveryBeforeCreation},
+		step{"most SKUs omitted", b.checkMostSKUsOmitted},
 	)
 }
 
@@ -87,7 +90,7 @@ func (b *shelfTest) previewDelivery(reference, file string) {
 func (b *shelfTest) expectQuestion(text string) {
 	b.t.Helper()
 	b.waitForText(text)
-	b.waitFor(previewReady + ` && document.querySelector('.result .main').hidden`)
+	b.waitFor(previewReady + ` && document.querySelector('.result form > .actions .main').hidden`)
 }
 
 func (b *shelfTest) importAndExpect(sku, stock string) {
@@ -119,19 +122,19 @@ func (b *shelfTest) checkCopiedRow() {
 	b.uploadFile("copy.csv", b.editExport("copied", map[string]string{"sku": "copy", "name": "Copy", "on_hand": "12"}))
 	b.setImportOption("numbers", "count")
 	b.expectQuestion("SKU copy does not exist")
+	b.waitFor(`!document.querySelector('.result').innerText.includes('allow')`)
 	b.checkViewModes("import-objection")
 	b.click(".result .objection input")
 	b.importAndExpect("copy", "12 0 12")
 }
 
-func (b *shelfTest) checkInitialStockAsRestock() {
+func (b *shelfTest) checkDeliveryEqualToInitialStock() {
 	const file = "sku,qty\nv-4,10\nv-9,25\n"
 	b.uploadFile("initial.csv", file)
 	b.importAndExpect("v-9", "25 0 25")
 	b.previewDelivery("DN-V", file)
-	b.waitForText("has received exactly as many units")
 	b.importAndExpect("v-4", "110 0 110")
-	b.expectStock("v-9", "25 0 25")
+	b.expectStock("v-9", "50 0 50")
 }
 
 func (b *shelfTest) checkChangeAfterExport() {
@@ -156,8 +159,9 @@ func (b *shelfTest) checkDroppedEdit() {
 
 func (b *shelfTest) checkDeliveryOfToday() {
 	b.previewDelivery("DN-T", "sku,qty,happened_at\ntoday,40,"+b.now.Format(time.DateOnly)+"\n")
-	b.expectQuestion("The file has today’s date without a time.")
-	b.setImportOption("happened_at", b.fieldTime(b.now.Add(-time.Hour)))
+	b.waitForText("This delivery has only today’s date")
+	b.expectButtons([]string{"Import 1 SKU"}, nil)
+	b.fillTime(".result", b.fieldTime(b.now.Add(-time.Hour)))
 	b.importAndExpect("today", "140 0 140")
 	b.uploadFile("morning.csv", "sku,on_hand\ntoday,98\n")
 	b.setImportOption("numbers", "count")
@@ -178,8 +182,8 @@ func (b *shelfTest) checkCountOfExport() {
 	b.setImportOption("booked", "on")
 	b.importAndExpect("recount", "118 0 118")
 	b.previewDelivery("DN-R2", "sku,qty\nrecount,30\n")
-	b.expectQuestion("Did the units arrive before the count?")
-	b.click(".result [value=after]")
+	b.expectQuestion(askedWhen)
+	b.click(".result [value=now]")
 	b.importAndExpect("recount", "148 0 148")
 }
 
@@ -198,7 +202,7 @@ func (b *shelfTest) checkEmptyAndOmitted() {
 	b.click(".count-coverage [name=missing]")
 	b.expectQuestion("Enter the time of the count, to set the omitted SKUs to 0.")
 	b.setImportOption("counted_at", b.fieldTime(b.now.Add(-time.Minute)))
-	b.waitForText("100 → 0")
+	b.expectQuestion("Say whether the omitted SKUs are sold out.")
 	b.click(".count-coverage [name=missing]")
 	b.waitForText("2 SKUs to update")
 	b.importAndExpect("empty-1", "0 0 0")
@@ -242,7 +246,7 @@ func (b *shelfTest) checkUnreportedShipments() {
 	b.selectShownSKUs()
 	b.chooseFromMenu(".chosen", "Mark as shipped")
 	b.click("dialog [value=everything]")
-	b.waitForText("Did the orders leave before the count?")
+	b.waitForText(askedWhen)
 	b.closeDialogs()
 	b.clickButton("Clear selection")
 }
@@ -250,18 +254,63 @@ func (b *shelfTest) checkUnreportedShipments() {
 func (b *shelfTest) checkLateDelivery() {
 	b.countYesterday("late", 130)
 	b.previewDelivery("DN-D", "sku,qty,Delivery date\nlate,30,"+b.now.Add(-48*time.Hour).Format(time.DateOnly)+"\n")
-	b.expectQuestion("Did the units arrive before the count?")
-	b.restock("late", "30", nil)
-	b.waitForText("Select “Before the count” or “After the count”.")
-	b.closeDialogs()
-	b.expectStock("late", "130 0 130")
+	b.expectQuestion(askedWhen)
+	b.setImportOption("column2", "happened_at")
+	b.importAndExpect("late", "130 0 130")
+	b.waitForMessage("already includes this movement")
+}
+
+// askedAboutDay is the message for a delivery that has only the date of a count.
+const askedAboutDay = "Select “Before that time” or “After that time”."
+
+// checkDeliveryOnDayOfCount enters a delivery note that has only a date. It gives the wrong answer first, and corrects it.
+func (b *shelfTest) checkDeliveryOnDayOfCount() {
+	b.countYesterday("dated", 100)
+	enterNote := func(answer string) {
+		b.restock("dated", "30", map[string]string{"note": "DN-Y"})
+		b.waitForText(askedWhen)
+		b.click("dialog [value=earlier]")
+		b.fillTime("dialog", b.now.Add(-26*time.Hour).Format(time.DateOnly))
+		b.clickButton("Update stock")
+		b.waitForText(askedAboutDay)
+		b.click("dialog [value=" + answer + "]")
+	}
+	enterNote("before")
+	b.waitFor(`!document.querySelector('dialog[open]').innerText.includes('UTC')`)
+	b.clickButton("Update stock")
+	b.waitForMessage("Recorded a restock of 30 units for dated. The stock on hand stays as it is")
+	b.click("#said button")
+	b.clickButton("Undo change")
+	b.waitForMessage("dated reverted.")
+	b.expectStock("dated", "100 0 100")
+	enterNote("after")
+	b.checkViewModes("restock-on-day-of-count")
+	b.clickButton("Update stock")
+	b.expectStock("dated", "130 0 130")
+}
+
+// checkFileOnDayOfCount imports two files with the same headings. The answer for the first must not apply to the second.
+func (b *shelfTest) checkFileOnDayOfCount() {
+	b.countYesterday("filed", 100)
+	b.visit("/#/skus", skuListReady)
+	file := "sku,qty,happened_at\nfiled,30," + b.now.Add(-26*time.Hour).Format(time.DateOnly) + "\n"
+	b.previewDelivery("DN-A", file)
+	b.expectQuestion(askedAboutDay)
+	b.checkViewModes("import-on-day-of-count")
+	b.click(".result [value=after]")
+	b.importAndExpect("filed", "130 0 130")
+	b.previewDelivery("DN-B", file)
+	b.expectQuestion(askedAboutDay)
+	b.click(".result [value=before]")
+	b.importAndExpect("filed", "130 0 130")
+	b.waitForMessage("already includes this movement")
 }
 
 func (b *shelfTest) checkReferenceInOtherCase() {
-	b.restock("typed", "20", map[string]string{"reference": "DN-100"})
+	b.restock("typed", "20", map[string]string{"note": "DN-100"})
 	b.waitForMessage("Added 20 units to typed.")
-	b.restock("typed", "20", map[string]string{"reference": "dn-100"})
-	b.waitForText("typed was already restocked under this reference.")
+	b.restock("typed", "20", map[string]string{"note": "dn-100"})
+	b.waitForText("was already recorded for typed.")
 	b.closeDialogs()
 	b.expectStock("typed", "120 0 120")
 }
@@ -272,22 +321,42 @@ func (b *shelfTest) checkDeliveryForAll() {
 	b.selectAllSKUs(fmt.Sprint(pagedSKUs))
 	b.clickButton("Restock")
 	b.fill("dialog[open] [name=quantity]", "5")
-	b.fill("dialog[open] [name=reference]", "DN-ALL")
+	b.fill("dialog[open] [name=note]", "DN-ALL")
 	b.clickButton("Update stock")
-	b.clickButton(fmt.Sprintf("Add only to %d other SKUs", pagedSKUs-1))
+	b.waitForMessage(fmt.Sprintf("Added 5 units to each of %d SKUs.", pagedSKUs-1))
 	b.expectStock("all-119", "105 0 105")
-	b.restock("all-119", "5", map[string]string{"reference": "DN-ALL"})
-	b.waitForText("all-119 was already restocked under this reference.")
-	b.closeDialogs()
 	b.expectStock("all-000", "105 0 105")
 }
 
+// checkDeliveryBeforeCreation enters two deliveries that the initial stock includes.
 func (b *shelfTest) checkDeliveryBeforeCreation() {
 	b.callAPI("PUT", b.adminURL+"/v1/skus/fresh", `{"on_hand":100}`, nil)
-	for _, reference := range []string{"", "DN-F"} { // The dialog sends a bulk change, and then an import.
-		b.restock("fresh", "30", map[string]string{"happened_at": b.fieldTime(b.now.Add(-5 * time.Hour)), "reference": reference})
-		b.waitForText("after this delivery arrived")
-		b.closeDialogs()
+	date, timeOfDay, _ := strings.Cut(b.fieldTime(b.now.Add(-5*time.Hour)), "T")
+	for _, note := range []string{"", "DN-F"} { // The dialog sends a bulk change, and then an import.
+		b.restock("fresh", "30", map[string]string{"happened_on": date, "happened_time": timeOfDay, "note": note})
+		b.waitFor(noDialog)
+		b.waitForMessage("The stock on hand stays as it is")
 	}
 	b.expectStock("fresh", "100 0 100")
+}
+
+// checkMostSKUsOmitted imports a count of one known and one new SKU, which sets all others to 0.
+func (b *shelfTest) checkMostSKUsOmitted() {
+	const question = "Say whether the omitted SKUs are sold out."
+	b.visit("/#/skus", skuListReady)
+	b.uploadFile("whole.csv", "sku,on_hand\nunreported,90\nnovelty,5\n")
+	b.setImportOption("numbers", "count")
+	b.setImportOption("counted_at", b.fieldTime(b.shardTime("fresh")))
+	b.click(".count-shipments [value=nothing]")
+	b.click(".result .objection input")
+	b.click(".count-coverage [name=missing]")
+	b.expectQuestion(question)
+	b.checkViewModes("import-empties-catalog")
+	b.click(".empties-catalog .main")
+	b.expectButtons([]string{"Import 2 SKUs"}, nil)
+	b.click(".count-coverage [name=missing]")
+	b.expectQuestion(question)
+	b.click(".empties-catalog .danger")
+	b.importAndExpect("all-119", "0 0 0")
+	b.expectStock("novelty", "5 0 5")
 }

@@ -104,7 +104,7 @@ func (b *browser) checkRestockAfterDraw() {
 	b.click(".names tbody input[aria-label*=cape-m]")
 	b.clickButton("Restock")
 	b.fill("dialog [name=quantity]", "4")
-	b.fill("dialog [name=reference]", "DN-7")
+	b.fill("dialog [name=note]", "DN-7")
 	b.clickButton("Update stock")
 	b.waitForText("cape-s was sold in a draw.")
 	b.checkViewModes("sell-now")

@@ -34,46 +34,37 @@ func (b *browser) checkRepeatedDeliveryNote() {
 	b.callAPI("PUT", b.adminURL+"/v1/skus/shirt", `{"on_hand":13}`, nil)
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-76", "sku,quantity\nshirt,2\n", nil)
 	b.visitSKU("shirt")
-	restock := func(reference string) {
+	restock := func(field, value string) {
 		b.waitFor(noDialog)
 		b.clickButton("Restock")
 		b.fill("dialog [name=quantity]", "5")
-		b.fill("dialog [name=reference]", reference)
+		b.fill("dialog [name="+field+"]", value)
 		b.clickButton("Update stock")
 	}
-	restock("DN-77")
+	restock("note", "DN-77")
 	b.waitForMessage("Added 5 units to shirt.")
-	restock(" DN-77 ")
-	b.waitForText("shirt was already restocked under this reference")
+	restock("note", " DN-77 ")
+	b.waitForText("Nothing was changed. The delivery note DN-77 was already recorded for shirt.")
 	b.checkViewModes("repeated-delivery")
-	b.expectStock("shirt", "20 0 20")
-	b.clickButton("Add anyway")
-	b.waitFor(noDialog)
-	b.expectStock("shirt", "25 0 25")
-	restock("DN-76") // The file had another quantity.
-	b.waitForText("Add “DN-76” again?")
 	b.clickButton("Cancel")
+	restock("note", "DN-76")
+	b.waitForText("DN-76 is already recorded for shirt with another quantity.")
 	b.clickButton("Cancel")
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-77", "sku,quantity\nshirt,5\n", nil)
-	b.expectStock("shirt", "25 0 25")
+	b.expectStock("shirt", "20 0 20")
+	for _, stock := range []string{"25 0 25", "30 0 30"} {
+		restock("reason", "found")
+		b.expectStock("shirt", stock)
+	}
+	b.waitForText("Restocked 5 units: found")
 
 	b.callAPI("PUT", b.adminURL+"/v1/skus/shirt-xl", `{"on_hand":1}`, nil)
-	b.visit("/#/skus?search=shirt", skuListReady+` && document.querySelectorAll('.names tbody tr').length === 2`)
-	b.selectShownSKUs()
-	restock("DN-77")
-	b.clickButton("Add only to 1 other SKU")
-	b.waitForMessage("Added 5 units to shirt-xl.")
+	b.selectSearch("shirt", 2)
+	restock("note", "DN-77")
+	b.waitForMessage("Added 5 units to shirt-xl. The delivery note DN-77 was already recorded for shirt.")
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-77", "sku,quantity\nshirt-xl,5\n", nil)
-	b.expectStock("shirt", "25 0 25")
-	b.expectStock("shirt-xl", "6 0 6")
-
-	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-78", "sku,quantity\nshirt-xl,5\n", nil)
-	b.selectShownSKUs()
-	restock("DN-78")
-	b.clickButton("Add anyway")
-	b.waitForMessage("Added 5 units to shirt. Added 5 units to shirt-xl.")
 	b.expectStock("shirt", "30 0 30")
-	b.expectStock("shirt-xl", "16 0 16")
+	b.expectStock("shirt-xl", "6 0 6")
 }
 
 func (b *browser) checkBundleAndPreorder() {
@@ -125,7 +116,7 @@ func (b *browser) checkDeleteOfSoldUnits() {
 	b.waitForMessage("beaker deleted.")
 }
 
-// checkOldCount enters a delivery three days after a count, which the console names without a question.
+// checkOldCount enters a delivery eight days after a count, which the console names without a question.
 func (b *browser) checkOldCount() {
 	b.sellAndCount("jug", 30)
 	later := time.Now().Add(8 * 24 * time.Hour).UTC().Format(time.RFC3339)
@@ -134,7 +125,7 @@ func (b *browser) checkOldCount() {
 	b.waitForText("Last counted on")
 	b.checkViewModes("last-count")
 	b.clickButton("Restock")
-	b.waitForText("(jug). If the change came before it, fill in “Happened at”.")
+	b.waitForText("jug was last counted on")
 	b.checkViewModes("restock-after-old-count")
 	b.fill("dialog [name=quantity]", "1")
 	b.clickButton("Update stock")

@@ -7,7 +7,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// checkChangesOfSKU checks that a SKU's changes name each kind of import, and have their quantities.
+// checkChangesOfSKU checks that a SKU's changes name each kind of import and a batch of movements, and have their quantities.
 func (b *browser) checkChangesOfSKU() {
 	b.callAPI("PUT", b.adminURL+"/v1/skus/bowl", `{"on_hand":5}`, nil)
 	createdAt := b.shardTime("bowl")
@@ -19,6 +19,11 @@ func (b *browser) checkChangesOfSKU() {
 	for _, change := range []string{"Created with 5 units", "Counted 1 SKU", "On hand: 5 → 8", "Restocked 1 SKU (DN-1)", "Received: 30 units"} {
 		b.waitForText(change)
 	}
+	const movement = `{"op":"adjust","sku":%q,"delta":-2,"reason":"till","idempotency_key":"receipt-1","happened_at":%q}`
+	batch := `{"movements":[` + fmt.Sprintf(movement, "bowl", beforeCount) + "," + fmt.Sprintf(movement, "unknown", beforeCount) + `]}`
+	b.callAPI("POST", b.adminURL+"/v1/movements/batch", batch, nil)
+	b.waitForText("Recorded 1 stock movement, 1 rejected")
+	b.waitForText("Outgoing: 2 units")
 	b.screenshotPage("light-kinds-of-changes")
 	b.visit("/#/skus", skuListReady)
 	b.selectSearch("bowl", 1)

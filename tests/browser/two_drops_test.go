@@ -63,18 +63,9 @@ func (b *browser) checkRestockWithWaitlist() {
 	b.fill("dialog [name=quantity]", "2")
 	b.waitForText("3 waitlist entries are served first.")
 	b.checkViewModes("restock-with-waitlist")
-	b.restockWholeStock()
+	b.clickButton("Update stock")
 	b.waitForMessage("Added 2 units to ridge-9. 3 waitlist entries are served first.")
 	b.waitForTexts(".sizes [data-label=waiting]", "0 1 0 2 0")
-}
-
-// restockWholeStock submits a restock that equals everything that a new SKU has received, which the server takes for a repetition.
-func (b *browser) restockWholeStock() {
-	b.t.Helper()
-	b.clickButton("Update stock")
-	b.waitForObjection("may-be-counted", "ridge-9")
-	b.allow("may-be-counted")
-	b.clickButton("Apply change")
 }
 
 func (b *browser) checkSecondDrop() {
@@ -93,7 +84,7 @@ func (b *browser) checkSecondDrop() {
 	b.clickButton("Restock")
 	b.click("dialog .all input")
 	b.fill("dialog [name=quantity]", "4")
-	b.restockWholeStock()
+	b.clickButton("Update stock")
 	b.waitForTexts(".hero .number, .sizes [data-label=waiting]", "20", "0 1 0 2 0")
 	started := b.shardTime("demo").Add(-time.Hour).Format(time.RFC3339)
 	for _, sku := range ridgeSKUs {
@@ -293,11 +284,11 @@ func (b *browser) checkPreorderWithCrowd() {
 	buyers := b.startCrowd("atlas")
 	buyers.expectBought(10)
 	b.visitSKU("atlas")
-	restock := func(units, reference string) {
+	restock := func(units, note string) {
 		b.t.Helper()
 		b.clickButton("Restock")
 		b.fill("dialog[open] [name=quantity]", units)
-		b.fill("dialog[open] [name=reference]", reference)
+		b.fill("dialog[open] [name=note]", note)
 		b.clickButton("Update stock")
 	}
 
