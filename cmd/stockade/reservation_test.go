@@ -54,6 +54,9 @@ func TestWarehouseCommands(t *testing.T) {
 	cart.Reference = "#W-1"
 	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k", cart).Decode(t, &order)
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
+	hats := "sku import --existing count --booked now --dry-run " + testfile.Write(t, "hats.csv", "sku,on_hand\nhat:leeds,8\n")
+	expect(exitError, hats, "--shipped none") // No order has shipped yet.
+	expect(exitOK, hats+" --shipped none", "hat:leeds 0 8 3 5")
 	expect(exitOK, "sku audit postage", "balanced: stock not tracked, 0 reserved, 1 committed")
 	expect(exitOK, "sku put ebook --on-hand 0 --backorder-limit 1000000000", "0 units on hand")
 	expect(exitOK, "sku audit ebook", "balanced: 0 on hand")
@@ -97,9 +100,8 @@ func TestWarehouseCommands(t *testing.T) {
 	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "mugs", mugs).Decode(t, &order)
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
 	count := "sku import --existing count --booked now " + testfile.Write(t, "count.csv", "sku,on_hand\nmug,3\n")
-	expect(exitError, count, "--shipped none")
-	expect(exitOK, count+" --shipped none --dry-run", "mug 0 3 4 0")
-	expect(exitOK, count+" --shipped none", "10 → 3 on hand, shortfall 1")
+	expect(exitOK, count+" --dry-run", "mug 0 3 4 0")
+	expect(exitOK, count, "10 → 3 on hand, shortfall 1")
 	expect(exitOK, "sku list --filter shortfall", "mug")
 	expect(exitOK, "sku bulk mug --delta -2 --allow-negative --dry-run", "would leave a shortfall of 2 units")
 	expect(exitOK, "sku bulk mug --delta -2 --allow-negative --yes", "left a shortfall of 2 units")
