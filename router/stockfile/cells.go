@@ -37,13 +37,21 @@ func cellAt(cells []string, index int) string {
 }
 
 // trimSpaceAndTextMarker removes surrounding spaces and text markers from a cell. A text marker stops a spreadsheet
-// from converting the cell to a number or a date, as in '00417 and ="00417".
+// from converting the cell to a number or a date, as in '00417 and ="00417". Single quotes around the whole cell are
+// removed together, because the opening one is no text marker.
 func trimSpaceAndTextMarker(cell string) string {
 	cell = trimSpace(cell)
+	if isInSingleQuotes(cell) {
+		return trimSpace(strings.ReplaceAll(cell[1:len(cell)-1], "''", "'"))
+	}
 	if inner, found := strings.CutPrefix(cell, `="`); found && strings.HasSuffix(inner, `"`) {
 		return trimSpace(strings.ReplaceAll(inner[:len(inner)-1], `""`, `"`))
 	}
 	return trimSpace(strings.TrimPrefix(cell, "'"))
+}
+
+func isInSingleQuotes(cell string) bool {
+	return len(cell) > 1 && cell[0] == '\'' && cell[len(cell)-1] == '\''
 }
 
 // trimSpace removes leading and trailing spaces, including non-breaking and zero-width ones, line breaks and

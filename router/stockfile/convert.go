@@ -96,8 +96,9 @@ func (t *table) cleanCells(skuColumn *column) {
 			}
 			c.cells[i] = cleaned
 			if c == skuColumn {
-				t.Rows[i].skuIsMarkedAsText = t.isStockadeFormat || cleaned != trimmed
-				t.Rows[i].skuIsExportedText = t.isStockadeFormat && (cleaned != trimmed || !hasTextMarkers)
+				hasMarker := cleaned != trimmed && !isInSingleQuotes(trimmed)
+				t.Rows[i].skuIsMarkedAsText = t.isStockadeFormat || hasMarker
+				t.Rows[i].skuIsExportedText = t.isStockadeFormat && (hasMarker || !hasTextMarkers)
 			}
 		}
 	}

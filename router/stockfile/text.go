@@ -104,14 +104,23 @@ func (t *table) resolveSeparator(s *textScanner, text string) {
 		}
 		best = candidate
 		bestScore = score
-		// trimSpaceAndTextMarker has removed the opening quotes, which look like text markers.
-		headings := first[max(line, 1)-1]
-		if len(headings) > 1 && strings.HasSuffix(headings[0], "'") && strings.HasSuffix(headings[len(headings)-1], "'") {
+		if hasSingleQuotes(s.previewRows(candidate, t), max(line, 1)) {
 			s.quote = "'"
 		}
 	}
 	t.separator = t.resolveAndRecordParameter("separator", best, "this separator gives the most recognizable headings", options...)
 	s.separator = separatorText(t.separator)
+}
+
+// hasSingleQuotes reports whether the row in a line has several cells, of which the first and the last end with a single quote.
+func hasSingleQuotes(rows rowSource, line int) bool {
+	endsWithQuote := func(cell string) bool { return strings.HasSuffix(trimSpace(cell), "'") }
+	for r, cells := range rows {
+		if r.LineNumbers[0] == line {
+			return len(cells) > 1 && endsWithQuote(cells[0]) && endsWithQuote(cells[len(cells)-1])
+		}
+	}
+	return false
 }
 
 // splitsMostRows reports whether at least half of the rows that are not empty have several cells.
