@@ -18,7 +18,7 @@ import (
 func TestRemoteResultsMatchLocalImport(t *testing.T) {
 	const query = "existing=count&dry_run=1"
 	const file = "Article,Qty\nold-valid,5\nold-empty,\nold-negative,-2\nold-huge,2000000000\n" +
-		"new-valid,5\nnew-negative,-2\n"
+		"new-valid,5\nnew-negative,-2\nnew-unstocked,not stocked\n"
 	h := newHarness(t)
 	for _, sku := range []string{"old-valid", "old-empty", "old-negative", "old-huge"} {
 		h.createSKU(sku, 1)

@@ -63,6 +63,7 @@ func (t *table) convertRows() error {
 	}
 	t.holdBackRows()
 	t.findDoubts()
+	t.mergeUnstockedRows()
 	err := t.mergeRows()
 	t.resolveTracking()
 	for _, r := range t.Rows {
@@ -166,8 +167,6 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		r.hasInvalidQuantity = r.hasInvalidQuantity || (problem != nil && c.isQuantity())
 		switch {
 		case problem == nil:
-		case c.isQuantity() && normalizeForMatching(cell) == "notstocked": // Shopify writes this instead of a quantity.
-			r.SkipReason = "not stocked"
 		case isMalformed:
 		case cell == uncalculatedFormulaMarker:
 			t.addError(r, t.cellError(c, "is "+problem.text))
@@ -175,14 +174,12 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 			t.addError(r, t.problemError(c, cell, problem))
 		}
 	}
-	if isMalformed {
-		r.SkipReason = ""
-		if r.cellCount == 1 && !t.isJSON && r.SKU != "" {
-			r.SkipReason = "a line of text without a quantity"
-		}
+	if isMalformed && r.cellCount == 1 && !t.isJSON && r.SKU != "" {
+		r.SkipReason = "a line of text without a quantity"
 	}
 	r.table = t
 	r.setQuantities(quantities)
+	r.markIfNotStocked(rowIndex, columns)
 	if t.restocksExportedLevel(quantities) {
 		r.RestockIsUnedited = true
 		r.InitialOrRestockUnits = new(int64(0))
@@ -196,6 +193,8 @@ func (t *table) parseCell(field, cell string) (value any, problem *cellProblem) 
 	switch {
 	case cell == uncalculatedFormulaMarker:
 		return "", &cellProblem{text: "a formula without a calculated value: open the file in a spreadsheet application and save it again"}
+	case (kind == kindQuantity || kind == kindDeduction) && isNotStocked(cell):
+		return int64(0), nil
 	case kind.isNumeric():
 		digits, problem := t.parseInteger(cell)
 		if len(digits) > maxNumberLength {

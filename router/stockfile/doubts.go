@@ -40,7 +40,7 @@ func (t *table) findDoubts() {
 	t.doubtWithdrawnRows()
 	var rows []int // The indexes of the valid rows that have a quantity.
 	for i, r := range t.Rows {
-		if r.SKU != "" && r.SkipReason == "" && r.Errors == nil && r.InitialOrRestockUnits != nil {
+		if r.SKU != "" && r.SkipReason == "" && r.Errors == nil && r.InitialOrRestockUnits != nil && !r.NotStocked {
 			rows = append(rows, i)
 		}
 	}

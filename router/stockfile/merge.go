@@ -83,8 +83,13 @@ func (t *table) mergeRows() error {
 	if err := t.resolveRowsParameter(&repeated); err != nil {
 		return err
 	}
-	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.LineNumbers == nil }) // mergeFrom has emptied these rows.
+	t.deleteMergedRows()
 	return nil
+}
+
+// deleteMergedRows removes the rows that takeLinesAndName has emptied.
+func (t *table) deleteMergedRows() {
+	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.LineNumbers == nil })
 }
 
 // rowsParameterOptions returns the values of the rows parameter, each with the quantity that it yields for the rows of
@@ -178,14 +183,20 @@ func (t *table) checkMergeable(rows []*Row, differing []*column) *cellProblem {
 	}
 }
 
-// mergeFrom merges another row of the same SKU into r, and clears other.LineNumbers to mark it for removal. If
-// keepFirst is set and both rows have a quantity, it takes only the line numbers and a missing name from the other row.
-func (r *Row) mergeFrom(other *Row, keepFirst bool) {
+// takeLinesAndName takes the line numbers and a missing name from another row of the same SKU. It clears
+// other.LineNumbers to mark that row for removal.
+func (r *Row) takeLinesAndName(other *Row) {
 	r.LineNumbers = append(r.LineNumbers, other.LineNumbers...)
 	other.LineNumbers = nil
 	if r.Name == "" && r.NameError == nil {
 		r.Name, r.NameError = other.Name, other.NameError
 	}
+}
+
+// mergeFrom merges another row of the same SKU into r. If keepFirst is set and both rows have a quantity, it takes only
+// the line numbers and a missing name from the other row.
+func (r *Row) mergeFrom(other *Row, keepFirst bool) {
+	r.takeLinesAndName(other)
 	if keepFirst && r.InitialOrRestockUnits != nil && other.InitialOrRestockUnits != nil {
 		return
 	}

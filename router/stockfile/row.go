@@ -43,6 +43,9 @@ type Row struct {
 	// SkipReason says why the row is not imported, such as "a total of other rows". It is empty for other rows.
 	SkipReason string
 
+	// NotStocked reports that no location of the file carries the item. The row has 0 units, and must not create a SKU.
+	NotStocked bool
+
 	// ExportedAt is the time at which the row was exported, or zero if it is not from an export.
 	ExportedAt api.Time
 
@@ -183,7 +186,7 @@ func (r *Row) AppendJSON(b []byte, withCounts bool) []byte {
 	if withCounts {
 		return append(r.appendCountMembers(b), "}\n"...)
 	}
-	b = appendMember(b, "on_hand", r.InitialOrRestockUnits)
+	b = appendMember(b, "on_hand", r.quantityForJSON(r.InitialOrRestockUnits))
 	switch {
 	case r.arrivalHasOffset:
 		b = appendMember(b, "happened_at", r.ArrivalDay.Format(time.RFC3339))
@@ -204,7 +207,7 @@ func (r *Row) appendCountMembers(b []byte) []byte {
 	if r.ExportedOnHand == nil {
 		booked = r.Booked
 	}
-	b = appendMember(b, "available", available)
+	b = appendMember(b, "available", r.quantityForJSON(available))
 	b = appendMember(b, "booked", booked) // Even null marks the line as Stockade's own format.
 	if r.CountedAt != 0 {
 		b = appendMember(b, "counted_at", r.CountedAt)
@@ -220,11 +223,11 @@ func (r *Row) appendCountMembers(b []byte) []byte {
 	if r.Reserved != 0 {
 		b = appendMember(b, "reserved", r.Reserved)
 	}
-	b = appendMember(b, "on_hand", countedAsOnHand)
+	b = appendMember(b, "on_hand", r.quantityForJSON(countedAsOnHand))
 	if r.table.allowsUncountedRows() || r.table.quantityColumnIndex() < 0 {
-		return appendMember(b, "on_hand_new", counted)
+		return appendMember(b, "on_hand_new", r.quantityForJSON(counted))
 	}
-	return appendMember(b, "counted", counted)
+	return appendMember(b, "counted", r.quantityForJSON(counted))
 }
 
 // appendMember appends a comma and a member of a JSON object.
@@ -252,14 +255,16 @@ func (r *Row) addSKUProblem(problem *cellProblem) {
 	r.table.addError(r, r.table.problemError(r.table.columnFor("sku"), r.SKU, problem))
 }
 
-// SkipError returns the error that explains the SkipReason of a row.
+// SkipError returns the error that explains the SkipReason of a row. Without one, it explains why a row that is not stocked
+// creates no SKU.
 func (r *Row) SkipError() api.FieldError {
-	reason := r.SkipReason
+	cause := cmp.Or(r.SkipReason, notStockedText)
+	reason := cause
 	if reason == skipReasonLabel {
 		reason += " as " + quoteCell(r.skipLabel)
 	}
 	err := r.table.cellError(r.table.columnFor("sku"), fmt.Sprintf("is %q, which was skipped because the row is %s", r.SKU, reason))
-	err.Cause = r.SkipReason
+	err.Cause = cause
 	return err
 }
 

@@ -199,7 +199,7 @@ func TestSkippedAndMergedRows(t *testing.T) {
 	const lots, places = "sku,lot,qty\nA,L1,40\nA,L2,60\n", "locations=all"
 	checkExamples(t, []example{
 		{"no SKUs", "sku;qty\n4,00638E+12;5\n12E3;1\n#REF!;2\n#NV;3\nT-S, T-M;4\n01. Mrz;8\n#7;9\n", "", "4,00638E+12! …scientific notation…; 12E3=1; #REF!! …error…; #NV! …error…; T-S, T-M! …several…; 01. Mrz! …date…; #7=9"},
-		{"Shopify", shopifyExport, places, "TEE-S=45; (TEE-M)"},
+		{"Shopify", shopifyExport, places, "TEE-S=45; TEE-M=0"},
 		{"not all places", shopifyExport, "", `the file lists stock by location (column "Location")…add up the rows; rows? [{add TEE-S has 45} {first TEE-S has 40}]`},
 		{"a place twice", "sku,qty,store\nA,1,x\nA,2,x\n", places, "A! …add up the rows or to use the first row [rows=add rows=first]; A! …; rows? [{add A has 3} {first A has 1}]"},
 		{"lots in one place", "sku,lot,qty,store\nA,L1,1,x\nA,L2,2,x\n", places, "A! …; A! …; rows? …"},

@@ -28,7 +28,9 @@ var (
 // format has no ambiguous rows. For rows with a merged SKU cell, see merged_labels.go. For subtotals that are named like
 // their items, see subtotals.go.
 func (t *table) skipTotalRows() {
-	rows := filter(t.Rows, func(r *Row) bool { return r.InitialOrRestockUnits != nil && r.SkipReason != skipReasonTotal })
+	rows := filter(t.Rows, func(r *Row) bool {
+		return r.InitialOrRestockUnits != nil && !r.NotStocked && r.SkipReason != skipReasonTotal
+	})
 	if t.columnFor("place") != nil {
 		markTotalLocations(rows)
 	}

@@ -163,7 +163,7 @@ func (t *table) skusWithQuantity() map[string]bool {
 	}
 	skuColumn := t.columnFor("sku")
 	for i := range t.Rows {
-		if cell := t.columns[quantityIndex].cells[i]; isNumber(cell) || cell == uncalculatedFormulaMarker {
+		if cell := t.columns[quantityIndex].cells[i]; isNumber(cell) || isNotStocked(cell) || cell == uncalculatedFormulaMarker {
 			skus[skuColumn.cells[i]] = true
 		}
 	}
