@@ -1,6 +1,10 @@
 package imports
 
 import (
+	"cmp"
+	"maps"
+	"slices"
+
 	"stockade/router/api"
 	"stockade/router/stockfile"
 )
@@ -18,6 +22,11 @@ var (
 		Code: api.ImportWarningQuantityNotApplied,
 		Detail: "These counts were not applied, because Stockade has newer counts. If your counts are more recent, " +
 			"enter their time in the column counted_at.",
+	}
+	skippedCountWarning = &api.ImportWarning{
+		Code: api.ImportWarningQuantityNotApplied,
+		Detail: "These SKUs keep their stock and stay on sale, because the count skips all their rows. " +
+			"To count such a SKU, give it a row that is not skipped. If no units can be sold, enter 0 in that row.",
 	}
 	uneditedRestockWarning = &api.ImportWarning{
 		Code: api.ImportWarningQuantityNotApplied,
@@ -40,6 +49,32 @@ func (im *Import) unappliedQuantityWarning(row *stockfile.Row, result *api.Impor
 		return uneditedCountWarning
 	}
 	return nil
+}
+
+// FindSkippedCounts finds the SKUs that keep their stock because a count skips all their rows, so that the results warn of
+// them. findStocked returns those of the given SKUs that have units on hand.
+//
+// Such a SKU is not set to 0, because a hidden row or a skipped location says nothing about the units that can be sold.
+func (im *Import) FindSkippedCounts(findStocked func(skus []string) []string) {
+	if !im.RecordsInventoryCounts {
+		return
+	}
+	skippedRows := make(map[string]*stockfile.Row)
+	for _, row := range im.File.Rows {
+		isCount := row.Counted != nil || row.HasEmptyCount() && !im.skipsEmptyCount(row)
+		if row.SkipReason != "" && isCount {
+			skippedRows[row.SKU] = cmp.Or(skippedRows[row.SKU], row)
+		}
+	}
+	for _, row := range im.File.Rows {
+		if row.SkipReason == "" {
+			delete(skippedRows, row.SKU)
+		}
+	}
+	im.isSkippedCount = make(map[*stockfile.Row]bool)
+	for _, sku := range findStocked(slices.Collect(maps.Keys(skippedRows))) {
+		im.isSkippedCount[skippedRows[sku]] = true
+	}
 }
 
 // addsUnits reports whether a row of a delivery has units. An unedited row has some if another row was merged into it.
