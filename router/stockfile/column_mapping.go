@@ -106,6 +106,7 @@ func (t *table) mapColumns(headings, subheadings []string) {
 		bestRank[c.Field] = max(bestRank[c.Field], c.headingMatchRank)
 	}
 	t.unmapColumns(func(c *column) bool { return c.headingMatchRank < bestRank[c.Field] && !c.mayShareField() })
+	t.findSKUParts()
 
 	// The German "Lager" means both stock and warehouse. Beside another quantity column, it is the warehouse.
 	for _, c := range t.columnsNamed("lager") {

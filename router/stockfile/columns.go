@@ -27,6 +27,10 @@ type column struct {
 	givesContext    bool // The cells are stored even if the column is unmapped, because they qualify other cells.
 	mayWithdrawItem bool // The cells could say that an item is not for sale.
 
+	qualifiesSKU  bool   // The column is a part of the SKU, other than the item. See sku_parts.go.
+	isSKULocation bool   // The column is a part of the SKU, and has the heading of a location.
+	hasTextMarker []bool // Whether each cell was marked as text. It is set only if qualifiesSKU is.
+
 	identifiesItem bool          // Rows with different cells in this column describe different items.
 	watched        *columnValues // The values of an unknown column, or nil if they cannot matter.
 	units          *unitCells    // The units of measure in an unknown column, or nil if they cannot matter.
@@ -55,10 +59,10 @@ func (c *column) apiField() string {
 }
 
 // mayShareField reports whether other columns can have the same field without making the file ambiguous. This is true
-// of labels, deductions, tracking marks, and quantities that the caller has mapped explicitly.
+// of labels, deductions, tracking marks, and the quantities and SKU parts that the caller has mapped explicitly.
 func (c *column) mayShareField() bool {
 	kind := fieldKinds[c.Field]
-	if kind == kindQuantity {
+	if kind == kindQuantity || c.Field == "sku" {
 		return c.headingMatchRank == rankUserMapped
 	}
 	return kind == kindLocationOrCondition || kind == kindDeduction || (isTrackingField(c.Field) && c.Heading != "tracked")
@@ -110,10 +114,11 @@ func (t *table) problemError(c *column, cell string, problem *cellProblem) api.F
 
 func (t *table) mappedColumns() []*column { return filter(t.columns, (*column).isMapped) }
 
-// columnFor returns the first column that is mapped to the field, or nil if there is none.
+// columnFor returns the first column that is mapped to the field, or nil if there is none. For a SKU with
+// several parts, it returns the item column.
 func (t *table) columnFor(field string) *column {
 	for _, c := range t.columns {
-		if c.Field == field {
+		if c.Field == field && !c.qualifiesSKU {
 			return c
 		}
 	}

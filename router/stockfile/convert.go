@@ -61,6 +61,7 @@ func (t *table) convertRows() error {
 	if !t.isJSON && len(t.Rows) > 1 {
 		t.skipTotalRows()
 	}
+	t.joinSKUParts()
 	t.holdBackRows()
 	t.findDoubts()
 	t.mergeUnstockedRows()
@@ -96,8 +97,11 @@ func (t *table) cleanCells(skuColumn *column) {
 				cleaned = trimSpaceAndTextMarker(trimmed)
 			}
 			c.cells[i] = cleaned
+			hasMarker := cleaned != trimmed && !isInSingleQuotes(trimmed)
+			if c.qualifiesSKU {
+				c.hasTextMarker = append(c.hasTextMarker, hasMarker)
+			}
 			if c == skuColumn {
-				hasMarker := cleaned != trimmed && !isInSingleQuotes(trimmed)
 				t.Rows[i].skuIsMarkedAsText = t.isStockadeFormat || hasMarker
 				t.Rows[i].skuIsExportedText = t.isStockadeFormat && (hasMarker || !hasTextMarkers)
 			}
@@ -118,6 +122,8 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		value, problem := t.parseCell(c.Field, cell)
 		number, _ := value.(int64)
 		switch {
+		case c.qualifiesSKU:
+			problem = cmp.Or(problem, t.readSKUQualifier(r, c, rowIndex))
 		case c.Field == "sku":
 			r.SKU = norm.NFC.String(removeInvisible(cell))
 			r.warnIfEscaped()

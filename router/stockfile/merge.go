@@ -132,7 +132,7 @@ func (t *table) resolveRowsParameter(repeated *repeatedSKUs) error {
 	if !repeated.spansLocations || t.ExplicitParameters["rows"] != "" || t.ExplicitParameters["locations"] != "" {
 		return nil
 	}
-	location := t.columnFor("place").displayName()
+	location := t.columnFor("place")
 	var cautions []string
 	if len(repeated.differing) > 0 {
 		cautions = append(cautions, "The rows of a SKU also "+describeDifference(repeated.differing))
@@ -140,12 +140,14 @@ func (t *table) resolveRowsParameter(repeated *repeatedSKUs) error {
 	if repeated.sameQuantityCount > 0 {
 		cautions = append(cautions, repeated.describeSameQuantities())
 	}
+	detail := fmt.Sprintf("lists stock by location (column %q). ", location.displayName()) +
+		"To sell each location's stock separately, make the location a part of the SKU. "
 	if cautions != nil {
-		return errorf("lists stock by location (column %q), and must include every location of its SKUs. %s",
-			location, strings.Join(cautions, ". "))
+		detail += "Otherwise, the file must include every location of its SKUs. " + strings.Join(cautions, ". ")
+	} else {
+		detail += "Otherwise, if the file includes every location of its SKUs, choose to add up the rows"
 	}
-	return errorf("lists stock by location (column %q). If it includes every location of its SKUs, "+
-		"the quantities can be added up: choose to add up the rows", location)
+	return Error{Detail: detail, Hint: t.skuPerLocationHint(location)}
 }
 
 // checkMergeable describes why the rows of a SKU cannot be merged, or returns nil if they can. The locations parameter

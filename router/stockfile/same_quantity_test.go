@@ -16,7 +16,8 @@ func TestRepeatedTotalIsNotAdvisedToBeAdded(t *testing.T) {
 		},
 		{
 			"locations", "sku,qty,Location\nA,30,x\nA,30,y\nB,1,x\nB,2,y\n", "",
-			"the file lists stock by location…For 1 of 2 repeated SKUs, all rows have the same quantity, which may be the SKU's total; " + question,
+			"the file lists stock by location…For 1 of 2 repeated SKUs, all rows have the same quantity, which may be the SKU's total " +
+				"[columns=sku=Location,sku=sku]; " + question,
 		},
 		{"one row differs", "sku,qty\nA,30\nA,30\nA,1\n", "", "A! …[rows=add rows=first]; A! …; A! …; rows? [{add A has 61} {first A has 30}]"},
 	})

@@ -68,7 +68,7 @@ type File struct {
 // Error explains why a whole file cannot be read. Its text continues a sentence that starts with "the file".
 type Error struct {
 	Detail string
-	Hint   *api.Hint // The parameters that can resolve the error, unless File.Reading lists the choices.
+	Hint   *api.Hint // The parameters that can resolve the error, besides the choices that File.Reading lists.
 }
 
 // Error implements error.

@@ -200,7 +200,7 @@ func TestSkippedAndMergedRows(t *testing.T) {
 	checkExamples(t, []example{
 		{"no SKUs", "sku;qty\n4,00638E+12;5\n12E3;1\n#REF!;2\n#NV;3\nT-S, T-M;4\n01. Mrz;8\n#7;9\n", "", "4,00638E+12! …scientific notation…; 12E3=1; #REF!! …error…; #NV! …error…; T-S, T-M! …several…; 01. Mrz! …date…; #7=9"},
 		{"Shopify", shopifyExport, places, "TEE-S=45; TEE-M=0"},
-		{"not all places", shopifyExport, "", `the file lists stock by location (column "Location")…add up the rows; rows? [{add TEE-S has 45} {first TEE-S has 40}]`},
+		{"not all places", shopifyExport, "", `the file lists stock by location (column "Location")…add up the rows [columns=sku=Location,sku=SKU]; rows? [{add TEE-S has 45} {first TEE-S has 40}]`},
 		{"a place twice", "sku,qty,store\nA,1,x\nA,2,x\n", places, "A! …add up the rows or to use the first row [rows=add rows=first]; A! …; rows? [{add A has 3} {first A has 1}]"},
 		{"lots in one place", "sku,lot,qty,store\nA,L1,1,x\nA,L2,2,x\n", places, "A! …; A! …; rows? …"},
 		{"lots", lots, "", "A! …; A! …; rows? [{add A has 100} {first A has 40}]"},
@@ -511,7 +511,10 @@ func FuzzRead(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		file, err := readWithParameters(string(data), []string{"", "locations=all", "rows=add&time_zone=UTC", "columns=sku=#1,on_hand=#2", "heading=0&columns=sku=#2"}[len(data)%5])
+		parameters := []string{
+			"", "locations=all", "rows=add&time_zone=UTC", "columns=sku=#1,on_hand=#2", "heading=0&columns=sku=#2", "columns=sku=#2,sku=#1",
+		}
+		file, err := readWithParameters(string(data), parameters[len(data)%len(parameters)])
 		if _, ours := errors.AsType[Error](err); err != nil && !ours {
 			t.Fatalf("Read returned an error of type %T (%v), want a stockfile.Error", err, err)
 		}

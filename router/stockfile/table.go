@@ -51,6 +51,7 @@ type table struct {
 	watchedColumnCount int      // The number of watched columns that have values.
 	itemTypeColumn     *column  // The column that can mark an item as a service, or nil.
 	variantColumns     variantColumns
+	skuParts           []*column // The columns that form the SKU, in their order in it. It is nil if there is only one.
 
 	reader *sheetReader // It is set only while a sheet of a workbook is read.
 }
