@@ -205,6 +205,15 @@ func TestEntryFixtures(t *testing.T) {
 		(&allocator.SetPaused{SKU: "tee-red-m", Paused: true, Job: 7, StoppedSince: stamp}).AppendTo(nil),
 		(&allocator.PutSKU{Key: testKey(20), Fingerprint: 1, SKU: "tee-red-m", PlannedAbsent: true}).AppendTo(nil),
 		(&allocator.PutSKU{Key: testKey(21), Fingerprint: 1, SKU: "tee-red-m", PlannedVersion: 4, OnlyIfChanged: true}).AppendTo(nil),
+		(&allocator.PutSKU{Key: testKey(22), SKU: "tee-red-m", HasOnHand: true, OnHand: 3, CountedAt: stamp - 1}).AppendTo(nil),
+		(&allocator.Restock{Key: testKey(23), FormerKey: testKey(24), SKU: "tee-red-m", Quantity: 5, At: stamp - 2, KeyTime: stamp}).AppendTo(nil),
+		(&allocator.Adjust{
+			Key: testKey(25), SKU: "tee-red-m", Delta: -5, At: stamp - 2, FirstUndoAttemptAt: stamp, OriginalSentAt: stamp - 1, AllowNegative: true,
+		}).AppendTo(nil),
+		(&allocator.MoveStock{Key: testKey(26), SKU: "tee-red-m", To: "tee-blue-m", Quantity: 1, KeyTime: stamp, At: stamp - 3}).AppendTo(nil),
+		(&allocator.TransferIn{From: 1, FirstSeq: 4, Messages: []allocator.Message{
+			{Kind: allocator.MessageStockMovedAt, SKU: "tee-blue-m", Quantity: 1, SourceSKU: "tee-red-m", ReservationSeqOrTime: stamp - 3},
+		}}).AppendTo(nil),
 	}
 	formattest.ForEachVersionFixture(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all

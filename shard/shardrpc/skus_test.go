@@ -31,6 +31,20 @@ func TestCountOfStockedSKUsCopiesNoRow(t *testing.T) {
 	}
 }
 
+func TestIsQuota(t *testing.T) {
+	for _, c := range []struct {
+		sku, prefix string
+		want        bool
+	}{
+		{"quota:welcome", "", true}, {"berlin:quota:welcome", "", true}, {"berlin-quota:welcome", "berlin-", true},
+		{"quota:welcome", "quota:w", true}, {"berlin-quota:welcome", "", false}, {"quota", "", false}, {"quotation:1", "", false},
+	} {
+		if got := IsQuota(c.sku, c.prefix); got != c.want {
+			t.Errorf("IsQuota(%q, %q) returned %t, want %t", c.sku, c.prefix, got, c.want)
+		}
+	}
+}
+
 // BenchmarkSKUs reads pages of 100 SKUs from all over a catalog, and searches the catalog for a word that it does
 // not contain.
 func BenchmarkSKUs(b *testing.B) {
