@@ -33,7 +33,9 @@ func (s *swarm) newClerk() *clerk {
 }
 
 func (c *clerk) tasks() []func() {
-	return []func(){c.reserveAsGuest, c.returnBeforeShipment, c.shipCanceledOrder, c.returnWithoutSource, c.retryResume, c.retryPatch}
+	return []func(){
+		c.reserveAsGuest, c.returnBeforeShipment, c.shipCanceledOrder, c.returnWithoutSource, c.shipAgainWithoutKey, c.retryResume, c.retryPatch,
+	}
 }
 
 // start starts the clerk, who ends when the simulation stops.
@@ -130,6 +132,18 @@ func (c *clerk) shipCanceledOrder() {
 func (c *clerk) returnWithoutSource() {
 	if order, ok := c.sell(); ok && c.sendAll(c.post(order+"/ship", nil)) {
 		c.expectRejection(c.post(order+"/return", nil), "from-required")
+	}
+}
+
+// shipAgainWithoutKey checks that a shipment needs a key after a canceled shipment. The previous format has no such rule.
+func (c *clerk) shipAgainWithoutKey() {
+	if c.plan.upgrades {
+		return
+	}
+	order, ok := c.sell()
+	cancellation := c.post(order+"/cancel-shipment", jsonObject{"happened_at": minutesAgo(0)})
+	if ok && c.sendAll(c.post(order+"/ship", nil), cancellation) {
+		c.expectRejection(httpRequest{method: http.MethodPost, path: order + "/ship"}, "idempotency-key-required")
 	}
 }
 

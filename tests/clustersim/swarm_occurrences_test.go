@@ -56,7 +56,8 @@ func (o *occurrences) check(t *testing.T, runs uint64) {
 	if runs >= ciRuns {
 		want = append(want, "accepted cart", "reservations", "confirm", "cancel", "restock", "confirmed item", "rejected item")
 		want = append(want, "retry after an opposite change",
-			"buyer-required", "lines-exceed-reservation", "reservation-canceled", "from-required")
+			"buyer-required", "lines-exceed-reservation", "reservation-canceled", "from-required", "idempotency-key-required")
+		want = append(want, "dated move", "included movement", "undo after a count", "undo without a count", "key in another case")
 		// A run that sells out early tests little.
 		want = append(want, lateOutcome(checker.Reserved), lateOutcome(checker.InsufficientStock), lateOutcome(checker.Canceled))
 	}
@@ -64,6 +65,7 @@ func (o *occurrences) check(t *testing.T, runs uint64) {
 		want = append(want, "item that needs a retry", "effective pause", "write to a quorum", "join", "remove", "replace", "drain", "split", "upgrade")
 		want = append(want, "extend", "change", "exchange", "ship", "cancel-shipment", "return", "adjust", "count", "move",
 			"waitlist", "pause", "resume", "batch", "release", "bulk", "erase", "GET", "PUT", "PATCH", "DELETE")
+		want = append(want, "movement that needs a retry", "shortfall after a move", "delivery across the upgrade")
 		for _, kind := range []checker.Kind{checker.Extend, checker.Change, checker.Ship, checker.Return, checker.Restock, checker.Adjust, checker.Count} {
 			want = append(want, checkedCall(kind))
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -40,7 +41,7 @@ func (s *swarm) sendOnce(h *host, req httpRequest) (httpResponse, error) {
 	req.requestID = s.audit.nextRequestID()
 	change := acknowledgedChange{request: req, host: h.name}
 	resp, err := h.send(req)
-	if resp.succeeded() && !changedNoSKUs(resp) && !mayHaveKeptSKU(req, resp) {
+	if resp.succeeded() && !changedNoSKUs(resp) && !recordedNoMovements(req, resp) && !mayHaveKeptSKU(req, resp) {
 		change.at = time.Since(s.startedAt)
 		s.audit.expect(change)
 	}
@@ -97,6 +98,13 @@ func adminGet(path string) httpRequest {
 func changedNoSKUs(resp httpResponse) bool {
 	var result struct{ Changed *int }
 	return json.Unmarshal(resp.body, &result) == nil && result.Changed != nil && *result.Changed == 0
+}
+
+// recordedNoMovements reports whether a response belongs to a batch of movements of which none has succeeded.
+func recordedNoMovements(req httpRequest, resp httpResponse) bool {
+	var answer api.MovementsAnswer
+	succeeded := func(r api.MovementResult) bool { return r.Problem == nil }
+	return req.path == movementsPath && json.Unmarshal(resp.body, &answer) == nil && !slices.ContainsFunc(answer.Results, succeeded)
 }
 
 // mayHaveKeptSKU reports whether a response may belong to a patch or a resume that has changed nothing, which has no audit record.

@@ -129,7 +129,7 @@ func (sh *shoppers) sendCall(call scriptCall) httpResponse {
 }
 
 func needsAdminPort(path string) bool {
-	adminPrefixes := []string{"/v1/skus", "/v1/bulk", "/v1/buyers", "/v1/sales", "/v1/reservations?"}
+	adminPrefixes := []string{"/v1/skus", "/v1/bulk", "/v1/movements", "/v1/buyers", "/v1/sales", "/v1/reservations?"}
 	return slices.ContainsFunc(adminPrefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
 }
 
