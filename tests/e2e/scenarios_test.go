@@ -440,7 +440,7 @@ var scenarios = []scenario{
 		func(r *scenarioRun) {
 			r.create("@counted", `{"on_hand":1}`)
 			r.create("@other", `{"on_hand":2}`)
-			r.Values["arrived"] = r.mustSucceed("GET /v1/skus/@other", "", "").field("as_of")
+			r.Values["arrived"] = r.mustSucceed("GET /v1/skus/@other?consistency=strong", "", "").field("as_of")
 			r.Values["counted"] = r.timeAfter("@counted", r.Values["arrived"])
 			r.post("/v1/skus/@counted/count", `{"counted":6,"counted_at":"$counted"}`)
 			r.mustSucceed("POST /v1/bulk", "@add", `{"prefix":"@","delta":5,"happened_at":"$arrived"}`)

@@ -72,6 +72,7 @@ type modelOrder struct {
 	lateConfirmRejected bool // whether a late confirmation was rejected, which is final
 	extended            bool // whether the TTL was extended to several days
 	exchanged           bool
+	hasCanceledShipment bool
 	shippedByTime       bool // whether a shipment with sold_before covered some lines
 }
 
@@ -244,7 +245,7 @@ func quantityOf(lines []api.Line, sku string) int64 {
 
 // applyShipment records the shipment of the given lines, or of all unshipped units if there are no lines. It
 // returns the error code if the shipment must be rejected.
-func (b *shopModel) applyShipment(o *modelOrder, lines []api.Line, at time.Time) string {
+func (b *shopModel) applyShipment(o *modelOrder, lines []api.Line, hasKey bool, at time.Time) string {
 	unshipped := o.linesBy(func(l *orderLine) int64 { return l.units - l.withBuyer })
 	shippable := o.linesBy(func(l *orderLine) int64 {
 		return map[bool]int64{true: l.units, false: l.units - l.withBuyer}[l.shippedByTime]
@@ -254,6 +255,9 @@ func (b *shopModel) applyShipment(o *modelOrder, lines []api.Line, at time.Time)
 	}
 	if code := checkOrderHasUnits(o, shippable, lines); code != "" {
 		return code
+	}
+	if !hasKey && o.hasCanceledShipment && len(unshipped) > 0 {
+		return "idempotency-key-required"
 	}
 	for _, l := range linesOrAll(lines, unshipped) {
 		line := o.lines[l.SKU]
@@ -309,6 +313,7 @@ func (b *shopModel) applyCanceledShipment(o *modelOrder, lines []api.Line, at ti
 		line.shipped -= l.Quantity
 		line.soldDay = day
 		line.shippedByTime = false
+		o.hasCanceledShipment = true
 		b.skuNamed(l.SKU).addMovement(at, l.Quantity)
 	}
 	return ""

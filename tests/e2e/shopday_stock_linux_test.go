@@ -39,7 +39,7 @@ func (s *modelShop) ship() {
 	s.enqueue(&shopOperation{
 		buildRequest: o.requestBuilder("ship", key, 0, body),
 		order:        o,
-		apply:        func() string { return s.applyShipment(o, lines, at()) },
+		apply:        func() string { return s.applyShipment(o, lines, key != "", at()) },
 	})
 }
 
