@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"stockade/allocator"
@@ -38,6 +39,9 @@ type Write struct {
 	Prepare func(context.Context, *Attempt) error
 	// Send proposes the command of an attempt. It returns errPlanOutdated to ask for another attempt.
 	Send func(context.Context, *Attempt) (SKUChangeResult, error)
+
+	// ReadAhead has the SKU as a batch has read it for the first attempt. It may be nil, or lack the SKU.
+	ReadAhead anchorReports
 
 	MayCreate bool // The SKU need not exist.
 	// LedgerRejects leaves a rejection for the stock to the ledger. The ledger stores it under the key, so that a delayed
@@ -94,34 +98,68 @@ func (r *Router) Apply(ctx context.Context, w *Write) (SKUChangeResult, error) {
 	}
 }
 
-// readAttempt reads the SKU. A change that does not require the state waits only briefly, and continues after a failure.
+// readAttempt starts an attempt with the current state of its SKU.
 func (r *Router) readAttempt(ctx context.Context, w *Write) (*Attempt, error) {
-	a := &Attempt{Change: w.Change}
+	a := &Attempt{Change: w.Change, Anchor: w.ReadAhead[w.Change.SKU]}
+	w.ReadAhead = nil
+	var err error
+	if a.Anchor == nil {
+		a.Anchor, err = r.readAnchorOf(ctx, w)
+	}
+	if a.Anchor == nil {
+		return a, err
+	}
+	a.Before = r.AnchorState(a.Anchor)
+	a.Version = a.Before.Version
+	if w.Authorize != nil {
+		err = w.Authorize(a.Anchor)
+	}
+	return a, err
+}
+
+// readAnchorOf returns nil and no error if the write can go ahead without its SKU. A change that does not require the state waits
+// only briefly, and continues after a failure.
+func (r *Router) readAnchorOf(ctx context.Context, w *Write) (*allocator.BucketReport, error) {
 	isRequired := w.Change.Need(api.TimeOf(r.logTime())) == plan.StateRequired
 	if !isRequired {
-		timeout := r.OptionalReadTimeout()
-		if deadline, ok := ctx.Deadline(); ok {
-			timeout = min(timeout, time.Until(deadline)/4)
-		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, timeout)
+		ctx, cancel = r.withOptionalReadTimeout(ctx)
 		defer cancel()
 	}
 	anchor, err := r.ReadAtAnchor(ctx, w.Change.SKU)
 	switch {
 	case err == nil:
+		return &anchor, nil
 	case !isRequired, w.MayCreate && isRejectedWith(err, allocator.CodeSKUNotFound):
-		return a, nil
-	default:
-		return nil, err
+		return nil, nil
 	}
-	a.Anchor = &anchor
-	a.Before = r.AnchorState(&anchor)
-	a.Version = a.Before.Version
-	if w.Authorize != nil {
-		err = w.Authorize(&anchor)
+	return nil, err
+}
+
+// anchorReports has the reports of anchor shards, by SKU.
+type anchorReports map[string]*allocator.BucketReport
+
+// readAhead reads the SKUs of a batch together, which costs much less than a read for each item. It waits only briefly, because an
+// unreachable shard must not fail the items of the other shards. Apply reads any SKU that the result lacks.
+func (r *skuOps) readAhead(ctx context.Context, skus []string) anchorReports {
+	if len(skus) < 2 { // A single read can share the request of other callers.
+		return nil
 	}
-	return a, err
+	ctx, cancel := r.withOptionalReadTimeout(ctx)
+	defer cancel()
+	reports := make(anchorReports, len(skus))
+	slices.Sort(skus)
+	_ = r.ForEachAnchor(ctx, AsSKUs(slices.Compact(skus)), func(s *Stock) { reports[string(s.Anchor.SKU)] = s.Anchor })
+	return reports
+}
+
+// withOptionalReadTimeout limits a read that must leave most of the request's time to its command.
+func (r *core) withOptionalReadTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	timeout := r.OptionalReadTimeout()
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, time.Until(deadline)/4)
+	}
+	return context.WithTimeout(ctx, timeout)
 }
 
 // OptionalReadTimeout returns the time limit of a read that only describes a change. An unreachable shard must neither delay an

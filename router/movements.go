@@ -23,6 +23,8 @@ type Movement struct {
 	// IsDelivery means that the paperwork of a restock may be late. A restock from a live feed meets no question about its time.
 	IsDelivery bool
 	Allowed    plan.Allowed
+
+	readAhead anchorReports // See Write.ReadAhead.
 }
 
 // MovementOutcome is the outcome of one Movement.
@@ -74,7 +76,16 @@ func (r *Router) RecordMovements(ctx context.Context, movements []Movement) []Mo
 func (r *Router) applyMovements(ctx context.Context, movements []Movement) []MovementOutcome {
 	outcomes := make([]MovementOutcome, len(movements))
 	isSettled := r.settleDeliveriesBeforeFolding(ctx, movements, outcomes)
+	var skus []string
+	for i := range movements {
+		skus = append(skus, movements[i].SKU)
+		if move := movements[i].Move; move != nil {
+			skus = append(skus, move.ToSKU)
+		}
+	}
+	reports := r.readAhead(ctx, skus)
 	_ = InParallel(maxParallelMovements, len(movements), func(i int) error {
+		movements[i].readAhead = reports
 		if o := &outcomes[i]; !isSettled[i] {
 			o.SKUChangeResult, o.Err = r.applyMovement(ctx, &movements[i])
 		}
@@ -96,7 +107,7 @@ func (r *Router) applyMovement(ctx context.Context, m *Movement) (SKUChangeResul
 
 // write returns the Write of a movement, without its Send.
 func (m *Movement) write(key StoredKey, planned plan.Movement) *Write {
-	return &Write{Change: plan.Change{SKU: m.SKU, Movement: &planned, Allowed: m.Allowed}, Key: key, LedgerRejects: true}
+	return &Write{Change: plan.Change{SKU: m.SKU, Movement: &planned, Allowed: m.Allowed}, Key: key, ReadAhead: m.readAhead, LedgerRejects: true}
 }
 
 func (r *Router) applyRestock(ctx context.Context, m *Movement) (SKUChangeResult, error) {

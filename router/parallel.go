@@ -1,14 +1,25 @@
 package router
 
-import "golang.org/x/sync/errgroup"
+import (
+	"sync"
+	"sync/atomic"
+)
 
-// InParallel calls do for each index below n, with at most limit calls running concurrently. It makes every call, even
-// after a failure, and returns the error that occurred first.
-func InParallel(limit, n int, do func(i int) error) error {
-	var calls errgroup.Group
-	calls.SetLimit(limit)
-	for i := range n {
-		calls.Go(func() error { return do(i) })
+// InParallel calls run for each index from 0 to n-1, with at most limit calls at a time. It waits for all calls, and returns
+// the first error. Each goroutine makes several calls, because growing a new stack costs as much as a short call.
+func InParallel(limit, n int, run func(i int) error) (firstErr error) {
+	var workers sync.WaitGroup
+	var started atomic.Int64
+	var once sync.Once
+	for range min(limit, n) {
+		workers.Go(func() {
+			for i := int(started.Add(1)) - 1; i < n; i = int(started.Add(1)) - 1 {
+				if err := run(i); err != nil {
+					once.Do(func() { firstErr = err })
+				}
+			}
+		})
 	}
-	return calls.Wait()
+	workers.Wait()
+	return firstErr
 }
