@@ -11,7 +11,7 @@ type Objection struct {
 	Count int `json:"count,omitzero"`
 	// SKUs lists the first 10 of those SKUs.
 	SKUs []string `json:"skus,omitempty"`
-	// Hint names the parameter that answers the objection, if "allow" cannot override it.
+	// Hint lists all parameters that can answer the objection. It is nil if "allow" is the only one.
 	Hint *Hint `json:"hint,omitempty"`
 }
 

@@ -128,6 +128,10 @@ func TestCreationRecordsWhatItKnows(t *testing.T) {
 			h.do("PUT", "/v1/skus/cap", `{"on_hand":20,"counted_at":"`+at+`"}`).wantStatus(http.StatusCreated)
 		}, 20},
 		"by a count":    {func(h *harness, at string) { h.importFile(countThatCreates+at, "sku,on_hand\ncap,20\n") }, 20},
+		"never counted": {func(h *harness, _ string) { h.importFile("", "sku,on_hand,counted_at\ncap,20,1900-01-01T00:00:00Z\n") }, 19},
+		"by a delivery with a date": {func(h *harness, at string) {
+			h.importFile(asDelivery+"&time_zone=UTC", "sku,qty,happened_at\ncap,20,"+at[:len(time.DateOnly)]+"\n")
+		}, 24},
 		"by a delivery": {func(h *harness, at string) { h.importFile(asDelivery+"&happened_at="+at, "sku,qty\ncap,20\n") }, 24},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -191,6 +195,22 @@ func TestSameDayDecides(t *testing.T) {
 				h.wantMugsOnHand("after the second undo", 10)
 			})
 		}
+	}
+}
+
+func TestEachQuestionAboutADeliveryHasItsOwnAnswer(t *testing.T) {
+	h := newHarness(t)
+	h.createSKU("cap", 0)
+	arrivedAt := h.moment()
+	h.recordCount("cap", "count", 0, 0)
+	h.countMugs(10, h.moment())
+	file := fmt.Sprintf("sku,qty,happened_at\nmug,1,\ndemo,2,%s\ncap,4,%s\n", arrivedAt[:len(time.DateOnly)], arrivedAt)
+	var answers []string
+	for _, reason := range h.importFile(asDelivery+"&time_zone=UTC", file).Reasons {
+		answers = append(answers, reason.Hint.Options[0].Name)
+	}
+	if want := []string{"happened_at", "same_day", "allow"}; !reflect.DeepEqual(answers, want) {
+		t.Errorf("the first answers of the reasons are %q, want %q", answers, want)
 	}
 }
 

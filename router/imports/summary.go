@@ -306,6 +306,9 @@ func detailWithAllErrors(p *api.Problem) string {
 
 // problemGroupingKey returns a key that is equal for problems with the same cause.
 func problemGroupingKey(p *api.Problem) string {
+	if p.Code == api.ObjectionMayBeCounted { // Its cases have different answers.
+		return p.Code + " " + p.Hint.Options[0].Name
+	}
 	if p.Code != problems.InvalidRequest {
 		return p.Code
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"time"
 
 	"stockade/router/api"
@@ -35,14 +36,21 @@ func (s *State) Includes(happenedAt api.Time, isIncoming bool) bool {
 func (p *Plan) dateDelivery(m *Movement) api.Time {
 	sku, at := p.Before, p.resolveDate(m)
 	countedAt, bookedAt := api.Time(sku.Counts.TimedAt), api.Time(sku.Counts.UntimedAt)
-	object := func(format string, at api.Time) {
-		p.Object(api.ObjectionMayBeCounted, format, sku.SKU, p.formatTime(at))
+	object := func(format string, at api.Time, answers ...api.HintOption) {
+		if !p.Change.mayMeet(api.ObjectionMayBeCounted) || p.HasObjection(api.ObjectionMayBeCounted) {
+			return
+		}
+		objection := newObjection(api.ObjectionMayBeCounted, sku.SKU, fmt.Sprintf(format, sku.SKU, p.formatTime(at)))
+		if answers != nil {
+			objection.Hint = &api.Hint{Options: append(answers, api.HintOption{Name: "allow", Value: objection.Code})}
+		}
+		p.Objections = append(p.Objections, objection)
 	}
 	switch lastCountAt := max(countedAt, bookedAt); {
 	case m.IsNow, sku.Includes(at, true):
 	case at == 0 && lastCountAt != 0 && isWithin(recentCountAge, lastCountAt, p.now):
 		object("SKU %s was counted at %s, and that count may already include this delivery. "+
-			"Give the time at which the delivery arrived.", lastCountAt)
+			"Give the time at which the delivery arrived.", lastCountAt, api.HintOption{Name: "happened_at", Value: "TIME"})
 	case at == 0:
 	case at <= bookedAt:
 		object("SKU %s got a count without a time at %s, after this delivery arrived. "+

@@ -145,8 +145,8 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 			r.metadata = value.(jsontext.Value).String()
 		case c.Field == "counted_at":
 			r.CountedAt, problem = toMovementTime(value.(string), cell)
-			if !t.IsCount { // The time is not used, and some systems write 1900 for an item that was never counted.
-				problem = nil
+			if !t.IsCount && problem != nil { // Some systems write 1900 for an item that was never counted.
+				r.CountedAt, problem = 0, nil
 			}
 		case c.Field == "happened_at":
 			problem = t.setArrival(r, value.(string), cell)

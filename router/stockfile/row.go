@@ -187,6 +187,9 @@ func (r *Row) AppendJSON(b []byte, withCounts bool) []byte {
 		return append(r.appendCountMembers(b), "}\n"...)
 	}
 	b = appendMember(b, "on_hand", r.quantityForJSON(r.InitialOrRestockUnits))
+	if r.CountedAt != 0 {
+		b = appendMember(b, "counted_at", r.CountedAt)
+	}
 	switch {
 	case r.arrivalHasOffset:
 		b = appendMember(b, "happened_at", r.ArrivalDay.Format(time.RFC3339))

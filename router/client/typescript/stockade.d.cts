@@ -871,10 +871,7 @@ export interface Objection {
   count?: number
   /** The first 10 of those SKUs. */
   skus?: string[]
-  /**
-   * The parameter that answers the objection, such as `same_day`. Present only if `allow` cannot override the
-   * objection.
-   */
+  /** All parameters that can answer the objection, such as `same_day`. Absent if `allow` is the only one. */
   hint?: Hint
 }
 

@@ -1,8 +1,8 @@
 package problems
 
 import (
+	"cmp"
 	"net/http"
-	"slices"
 	"strings"
 
 	"stockade/router/api"
@@ -70,14 +70,13 @@ func ForObjections(objections []api.Objection) *api.Problem {
 	var options []api.HintOption
 	for _, objection := range objections {
 		details = append(details, objection.Detail)
-		if objection.Hint != nil {
-			options = append(options, objection.Hint.Options...)
-		} else {
-			codes = append(codes, objection.Code)
+		for _, option := range cmp.Or(objection.Hint, api.NewHint("allow", objection.Code)).Options {
+			if option.Name == "allow" {
+				codes = append(codes, option.Value)
+			} else { // An answer is the safe way to continue, so it comes first.
+				options = append(options, option)
+			}
 		}
-	}
-	if slices.Contains(codes, api.ObjectionMayBeCounted) { // A time is the safe way to continue, so it comes first.
-		options = append(options, api.HintOption{Name: "happened_at", Value: "TIME"})
 	}
 	if allow := strings.Join(codes, ","); allow != "" {
 		details = append(details, "If the change is intended, allow "+allow+".")
