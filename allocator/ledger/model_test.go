@@ -449,7 +449,7 @@ func (m *model) applyIdempotently(k modelOp, got allocator.Result, do func() all
 	switch k.kind {
 	case allocator.KindReturn:
 		keep = keep || k.fromShipped && r.Code == allocator.CodeLinesExceedReservation
-	case allocator.KindReserve, allocator.KindJoinWaitlist, allocator.KindReenterOrder, allocator.KindShip:
+	case allocator.KindReserve, allocator.KindJoinWaitlist, allocator.KindReenterOrder, allocator.KindShip, allocator.KindSetPaused:
 	case allocator.KindChange: // Store the rejections that a later attempt might not get.
 		keep = r.Code == allocator.CodeOK || r.Code >= allocator.CodeSKUNotFound && r.Code != allocator.CodePreconditionFailed && r.Code != allocator.CodeSKUHasComponents && len(r.Shortages) == 0 && !k.hasAlternatives
 	default:

@@ -150,7 +150,8 @@ func newWarehouse(t testing.TB, seed uint64, shards int) *warehouse {
 	h := &warehouse{
 		TB: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, uint64(shards))), now: 1_800_000_000_000,
 		offeredAt: map[allocator.ReservationID]allocator.Millis{}, undatedStockAt: map[allocator.SKU]allocator.Millis{},
-		shelf: unitsBySKU{}, committed: unitsBySKU{}, buyerLimits: unitsBySKU{}, backorderLimits: unitsBySKU{}, readyEvents: map[allocator.ReservationID]int{}, bought: map[buyerAndSKU]allocator.Quantity{},
+		shelf: unitsBySKU{}, committed: unitsBySKU{}, buyerLimits: unitsBySKU{}, backorderLimits: unitsBySKU{},
+		readyEvents: map[allocator.ReservationID]int{}, bought: map[buyerAndSKU]allocator.Quantity{},
 	}
 	for i := range shards {
 		s := ledgertest.New(t, ledger.Config{Shard: allocator.ShardID(i), Shards: shards})
