@@ -19,7 +19,10 @@ import (
 func TestStoredNames(t *testing.T) {
 	e := jobEntry{
 		AttemptID: "a", SKUs: []string{"mug"}, StartsUndo: true,
-		Header: &jobHeader{Fingerprint: "f", Allow: "none", Action: Action{Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, SoldBefore: 3, Delete: true, Import: true, Reference: "r"}},
+		Header: &jobHeader{
+			Fingerprint: "f", Allow: "none", HasDatedUndo: true,
+			Action: Action{Paused: new(true), Rules: `{"low_at":1}`, Delta: 2, SoldBefore: 3, Delete: true, Import: true, Reference: "r"},
+		},
 		Steps: []step{
 			{SKUIndex: 1, State: stepPlanned, PlanVersion: 2, Incarnation: 3, Before: `{"low_at":null}`, After: `{"low_at":1}`, At: 4},
 			{State: stepRejected, Code: "c", Detail: "d"}, {State: stepChanged}, {State: stepUnchanged},
@@ -31,7 +34,8 @@ func TestStoredNames(t *testing.T) {
 		},
 	}
 	const wantEntry = `{"attempt":"a","skus":["mug"],"header":{"fingerprint":"f","paused":true,"rules":{"low_at":1},` +
-		`"delta":2,"sold_before":"1970-01-01T00:00:00.003Z","delete":true,"import":true,"reference":"r","allow":"none"},"steps":[{"i":1,"state":"planned",` +
+		`"delta":2,"sold_before":"1970-01-01T00:00:00.003Z","delete":true,"import":true,"reference":"r","allow":"none","dated_undo":true},` +
+		`"steps":[{"i":1,"state":"planned",` +
 		`"version":2,"born":3,"before":{"low_at":null},"after":{"low_at":1},"at":"1970-01-01T00:00:00.004Z"},` +
 		`{"i":0,"state":"rejected","code":"c","detail":"d"},{"i":0,"state":"changed"},{"i":0,"state":"same"},` +
 		`{"i":0,"state":"reverted","shortfall":1},{"i":0},{"i":0,"row":{"creates":true,"initial":1,"kept":true,"delivered":2,` +
