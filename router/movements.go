@@ -38,6 +38,7 @@ func (m *Movement) mayCauseShortfall() bool {
 	return m.Adjust != nil && m.Adjust.AllowNegative && m.Adjust.Delta < 0 || m.Move != nil && m.Move.HappenedAt != 0
 }
 
+// addsUnits reports whether any SKU gets units, which includes the target of a move.
 func (m *Movement) addsUnits() bool { return m.Adjust == nil || m.Adjust.Delta > 0 }
 
 // RecordMovement records one movement, and waits until buyers see its effect. Besides the errors of Apply, it can return a

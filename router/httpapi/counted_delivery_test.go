@@ -214,6 +214,14 @@ func TestEachQuestionAboutADeliveryHasItsOwnAnswer(t *testing.T) {
 	}
 }
 
+func TestSameDayOutranksTheTimeOfOtherRows(t *testing.T) {
+	h := newHarness(t)
+	countedAt := h.moment()
+	h.countMugs(10, countedAt)
+	h.importFile(asDelivery+"&time_zone=UTC&happened_at=now&same_day=before", "sku,qty,happened_at\nmug,5,"+countedAt[:len(time.DateOnly)]+"\n")
+	h.wantMugsOnHand("after a delivery before the count", 10)
+}
+
 func TestImportAcceptsNowAsItsTime(t *testing.T) {
 	h := newHarness(t)
 	h.countMugs(10, h.moment())

@@ -3,12 +3,15 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/platform"
 	"stockade/router/api"
+	"stockade/router/httpapi/input"
 )
 
 // movementsBody returns a batch whose items have the given members and a time.
@@ -120,8 +123,10 @@ func TestLateMoveKeepsTheCounts(t *testing.T) {
 func TestOnlyADatedMoveCausesAShortfall(t *testing.T) {
 	h := newHarness(t)
 	h.holdUnits("mug", 9)
-	h.do("POST", "/v1/skus/mug/move", `{"to_sku":"demo","quantity":3}`, newKey()).wantProblem(http.StatusConflict, "below-reserved")
-	h.do("POST", "/v1/skus/mug/move", `{"to_sku":"demo","quantity":3,"happened_at":"`+h.moment()+`"}`, newKey()).wantStatus(http.StatusOK)
+	h.do("POST", "/v1/skus/mug/move", `{"to_sku":"demo","quantity":3}`, jobKey).wantProblem(http.StatusConflict, "below-reserved")
+	for range 2 {
+		h.do("POST", "/v1/skus/mug/move", `{"to_sku":"demo","quantity":3,"happened_at":"`+h.moment()+`"}`, jobKey).wantStatus(http.StatusOK)
+	}
 	if got := h.stockLevels("mug"); got.Short != 2 || got.OnHand != 7 {
 		t.Errorf("the mugs have %+v, want 7 on hand and a shortfall of 2", got)
 	}
@@ -185,4 +190,35 @@ func TestRestockReplaysACorrectedDelivery(t *testing.T) {
 	deliveryPaths["restock"](h, "dn-1")
 	h.do("POST", "/v1/skus/mug/restock", `{"quantity":50}`, "Idempotency-Key: dn-1").wantProblem(http.StatusUnprocessableEntity, "idempotency-key-reused")
 	h.wantMugsOnHand("after the correction", 15)
+}
+
+// BenchmarkStockBatches compares the movements of a batch with its counts, from the handler to the ledger. It reports the CPU
+// time of an item, because a batch of movements also waits.
+func BenchmarkStockBatches(b *testing.B) {
+	const items = input.MaxBatchItems
+	for _, row := range []struct{ name, list, members string }{
+		{"count", "counts", `"counted":900000,"counted_at":"$now"`},
+		{"restock", "movements", `"op":"restock","quantity":2,"happened_at":"$now"`},
+		{"till sale", "movements", `"op":"adjust","delta":-1,"reason":"till","happened_at":"$now"`},
+		{"move", "movements", `"op":"move","quantity":1,"to_sku":"demo","happened_at":"$now"`},
+	} {
+		b.Run(row.name, func(b *testing.B) {
+			h := newHarness(b)
+			all := make([]string, items)
+			for i := range all {
+				h.createSKU(fmt.Sprint("sku-", i), 1_000_000)
+				all[i] = fmt.Sprintf(`{"sku":"sku-%d","idempotency_key":"$now",%s}`, i, row.members)
+			}
+			body := `{"` + row.list + `":[` + strings.Join(all, ",") + `]}`
+			began := platform.CPUTime()
+			for b.Loop() {
+				response := httptest.NewRecorder()
+				h.admin.ServeHTTP(response, newRequest("POST", "/v1/"+row.list+"/batch", strings.ReplaceAll(body, "$now", h.moment())))
+				if succeeded := strings.Count(response.Body.String(), `{"status":200`); succeeded != items {
+					b.Fatalf("%d items have succeeded, want %d", succeeded, items)
+				}
+			}
+			b.ReportMetric(float64(platform.CPUTime()-began)/float64(b.N*items), "cpu-ns/item")
+		})
+	}
 }

@@ -50,6 +50,8 @@ func parseShipmentCutoff(value string) (cutoff api.Time) {
 // isFirstCount reports whether a count of the SKU needs to know which of its orders have shipped.
 func (c *currentSKU) isFirstCount() bool { return c.levels.Committed > 0 && !c.Stock.HasShipments }
 
+func (s step) clusterShipsOrders() bool { return s.current != nil && s.current.clusterShipsOrders }
+
 // shipmentCutoffOf returns the cutoff of the shipment that precedes the count of a SKU, or 0 if there is no shipment. A first
 // count has one even if no order has left, because the ledger accepts a count only after a reported shipment.
 func (im *Import) shipmentCutoffOf(current *currentSKU) api.Time {

@@ -31,13 +31,14 @@ func parseArrival(happenedAt, sameDay string, zone *time.Location) plan.Movement
 }
 
 // deliveryOf returns the delivery in a row, without its units. The parameter happened_at dates a row without a time, and
-// completes a row that has only the parameter's date.
+// completes a row that has only the parameter's date, unless same_day answers for that row.
 func (im *Import) deliveryOf(row *stockfile.Row) plan.Movement {
 	arrival, givenAt := im.DefaultArrival, im.DefaultArrival.HappenedAt
 	if arrival.IsNow {
 		givenAt = im.plannedAt
 	}
-	if row.HappenedAt == 0 || arrival.Day.IsZero() && plan.IsOnDay(givenAt, row.ArrivalDay) {
+	completesDate := arrival.Day.IsZero() && arrival.SameDay == "" && plan.IsOnDay(givenAt, row.ArrivalDay)
+	if row.HappenedAt == 0 || completesDate {
 		return arrival
 	}
 	return plan.Movement{IsDelivery: true, HappenedAt: row.HappenedAt, Day: row.ArrivalDay, SameDay: arrival.SameDay}

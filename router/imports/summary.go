@@ -104,6 +104,7 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 	im.summarizeShortfalls(s, effectOf)
 	im.summarizeShipments(s, effectOf)
 	im.summarizeCounts(s, resultOf)
+	s.ShipsOrders = im.RecordsInventoryCounts && slices.ContainsFunc(im.steps, step.clusterShipsOrders)
 	// If no row needs the missing column, the answer cannot matter. With existing=policy,count, the rows are accepted
 	// without their counts, so the answer does matter.
 	if s.Refused == 0 && !im.RecordsInventoryCounts {
@@ -306,7 +307,7 @@ func detailWithAllErrors(p *api.Problem) string {
 
 // problemGroupingKey returns a key that is equal for problems with the same cause.
 func problemGroupingKey(p *api.Problem) string {
-	if p.Code == api.ObjectionMayBeCounted { // Its cases have different answers.
+	if p.Code == api.ObjectionMayBeCounted && p.Hint != nil && len(p.Hint.Options) > 0 { // Its cases have different answers.
 		return p.Code + " " + p.Hint.Options[0].Name
 	}
 	if p.Code != problems.InvalidRequest {

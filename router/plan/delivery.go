@@ -35,31 +35,37 @@ func (s *State) Includes(happenedAt api.Time, isIncoming bool) bool {
 // includes it.
 func (p *Plan) dateDelivery(m *Movement) api.Time {
 	sku, at := p.Before, p.resolveDate(m)
-	countedAt, bookedAt := api.Time(sku.Counts.TimedAt), api.Time(sku.Counts.UntimedAt)
-	object := func(format string, at api.Time, answers ...api.HintOption) {
-		if !p.Change.mayMeet(api.ObjectionMayBeCounted) || p.HasObjection(api.ObjectionMayBeCounted) {
-			return
-		}
-		objection := newObjection(api.ObjectionMayBeCounted, sku.SKU, fmt.Sprintf(format, sku.SKU, p.formatTime(at)))
-		if answers != nil {
-			objection.Hint = &api.Hint{Options: append(answers, api.HintOption{Name: "allow", Value: objection.Code})}
-		}
-		p.Objections = append(p.Objections, objection)
+	if m.IsNow || sku.Includes(at, true) {
+		return at
 	}
-	switch lastCountAt := max(countedAt, bookedAt); {
-	case m.IsNow, sku.Includes(at, true):
-	case at == 0 && lastCountAt != 0 && isWithin(recentCountAge, lastCountAt, p.now):
-		object("SKU %s was counted at %s, and that count may already include this delivery. "+
+	bookedAt := api.Time(sku.Counts.UntimedAt)
+	lastCountAt := max(api.Time(sku.Counts.TimedAt), bookedAt)
+	switch isDated := at != 0; {
+	case !isDated && lastCountAt != 0 && isWithin(recentCountAge, lastCountAt, p.now):
+		p.objectToDelivery("SKU %s was counted at %s, and that count may already include this delivery. "+
 			"Give the time at which the delivery arrived.", lastCountAt, api.HintOption{Name: "happened_at", Value: "TIME"})
-	case at == 0:
-	case at <= bookedAt:
-		object("SKU %s got a count without a time at %s, after this delivery arrived. "+
+	case isDated && at <= bookedAt:
+		p.objectToDelivery("SKU %s got a count without a time at %s, after this delivery arrived. "+
 			"If that count includes the delivery, do not enter it.", bookedAt)
-	case sku.UnrecordedInitialStockAt != 0 && !isWithin(creationTolerance, at, sku.UnrecordedInitialStockAt):
-		object("SKU %s was created at %s, after this delivery arrived. "+
+	case isDated && sku.UnrecordedInitialStockAt != 0 && !isWithin(creationTolerance, at, sku.UnrecordedInitialStockAt):
+		p.objectToDelivery("SKU %s was created at %s, after this delivery arrived. "+
 			"If its initial stock includes the delivery, do not enter it.", sku.UnrecordedInitialStockAt)
 	}
 	return at
+}
+
+// objectToDelivery adds may-be-counted, unless the change allows it. format takes the SKU and eventAt. answers are the
+// alternatives to the override.
+func (p *Plan) objectToDelivery(format string, eventAt api.Time, answers ...api.HintOption) {
+	const code = api.ObjectionMayBeCounted
+	if !p.Change.mayMeet(code) || p.HasObjection(code) {
+		return
+	}
+	objection := newObjection(code, p.Change.SKU, fmt.Sprintf(format, p.Change.SKU, p.formatTime(eventAt)))
+	if answers != nil {
+		objection.Hint = &api.Hint{Options: append(answers, api.HintOption{Name: "allow", Value: code})}
+	}
+	p.Objections = append(p.Objections, objection)
 }
 
 // resolveDate returns the time of a delivery. If it has only a date, and its SKU was counted or stocked on that day, the time

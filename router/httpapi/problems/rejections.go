@@ -551,7 +551,7 @@ var rejectionDefinitions = []definition{
 			anyOp:         "Use a smaller quantity, or pause the SKU and wait until its open reservations end.",
 			"adjust":      "If the units are really gone, allow negative stock, which records the excess as a shortfall. Otherwise, remove fewer units, or pause the SKU and wait until its open reservations end. You can retry with the same idempotency key.",
 			"change_skus": "Use a smaller quantity, or wait until the open reservations end. To record a loss anyway, send delta with allow_negative.",
-			"move":        "Move fewer units, or wait until more are available and retry with a new Idempotency-Key.",
+			"move":        "If the units have already moved, add happened_at. Otherwise, move fewer units, or wait until more are available and retry with a new Idempotency-Key.",
 			"put_sku":     lowerSafetyStockAdvice + rejectedPutKeyAdvice,
 			"patch_sku":   lowerSafetyStockAdvice + rejectedPutKeyAdvice,
 			"import_skus": lowerSafetyStockAdvice,
@@ -559,7 +559,7 @@ var rejectionDefinitions = []definition{
 		adviceIfNoneLeftByOp: map[string]string{
 			"adjust":      "If the units are really gone, allow negative stock, which records them as a shortfall. Otherwise, pause the SKU and wait until its open reservations end. You can retry with the same idempotency key.",
 			"change_skus": "Wait until the open reservations end. To record a loss anyway, send delta with allow_negative.",
-			"move":        "Wait until units are available, and retry with a new Idempotency-Key.",
+			"move":        "If the units have already moved, add happened_at. Otherwise, wait until units are available, and retry with a new Idempotency-Key.",
 		},
 		hintByOp: map[string]*api.Hint{"adjust": api.NewHint("allow_negative", "true")},
 		Explanation: api.Explanation{
