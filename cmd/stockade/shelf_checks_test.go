@@ -1,32 +1,189 @@
 package main
 
 // This part of the shelf test has its rules:
-//   - Once the paperwork is complete, the stock equals the shelf.
-//   - Every tool gives the result of the single route.
+//   - After each entry, the stock equals the shelf, apart from the movements since the last entered count that were not entered.
+//   - The stock can be lower only where the paperwork cannot decide, and only until the next count. It is never higher.
+//   - Once all shelves are counted, no document is left, and the stock and the quotas equal the shop's.
 //   - On a quiet cluster, a preview shows what the tool then does. The preview of an import also rejects the same rows.
 //   - Without faults, a rejected row changes nothing. A repeated document changes nothing either.
 
 import (
 	"encoding/json"
-	"fmt"
 	"maps"
 	"reflect"
+	"slices"
+	"time"
 )
 
-// checkShelves compares the stock with each shelf whose paperwork is complete.
-func (s *shelfSimulation) checkShelves(shop *shelfShop) {
-	for _, product := range shop.products {
-		if product.needsCount || s.office.openPapers[product] > 0 {
+// shelfBooks says which documents of a product the clerk has entered.
+type shelfBooks struct {
+	listedAt  time.Time // The time at which the SKU was created.
+	countedAt time.Time // The time of the latest count, or of the initial stock.
+	isCounted bool      // Stockade has a count with its time.
+
+	hasInitialStock       bool // The SKU was created with units, but without a time.
+	isListedBeforeUpgrade bool
+	// unitsTakenForForeign is the number of sold units that the latest count may have mistaken for those of foreign orders.
+	unitsTakenForForeign int64
+
+	wrongAnswers   int // The number of wrong answers that the clerk has yet to undo.
+	isDiscontinued bool
+}
+
+func (b *shelfBooks) isListed() bool { return !b.listedAt.IsZero() }
+
+// bookRow records that Stockade has accepted a row.
+func (s *shelfSimulation) bookRow(e *paperEntry, row paperRow) {
+	books := &row.product.books
+	isNew := !books.isListed()
+	if row.isOmitted && (isNew || !books.isCounted && books.listedAt.After(row.at)) {
+		return // The file says nothing about a SKU that is newer.
+	}
+	if isNew {
+		books.listedAt = s.now
+		books.isListedBeforeUpgrade = s.cluster.isBeforeUpgrade
+	}
+	switch {
+	case e.kind == countPaper, e.kind == listingPaper && isNew && !e.hasNoTime:
+		s.bookCount(e, row)
+	case e.kind == listingPaper && isNew && row.units > 0:
+		books.countedAt = row.at
+		books.hasInitialStock = true
+	case e.kind == shipmentPaper && !s.cluster.isBeforeUpgrade:
+		s.hasShippedOrder = true
+	}
+	at := row.at
+	if e.hasOnlyDate {
+		at = books.earliestTimeOnDate(row.at)
+	}
+	for _, m := range row.movements {
+		s.bookMovement(m, at)
+	}
+}
+
+// earliestTimeOnDate returns the time that a delivery gets if it has only a date. It stays after an entered count that it follows.
+func (b *shelfBooks) earliestTimeOnDate(at time.Time) time.Time {
+	day, lastIncluded := startOfPaperDay(at), b.countedAt
+	if b.hasInitialStock && !b.isCounted {
+		lastIncluded = b.listedAt
+	}
+	if lastIncluded.Before(day) || !lastIncluded.Before(at) {
+		return day
+	}
+	return lastIncluded.Add(time.Millisecond)
+}
+
+func (s *shelfSimulation) bookMovement(m *shelfMovement, at time.Time) {
+	if m.enteredAs.IsZero() {
+		m.enteredAs = at
+		m.isEnteredBeforeUpgrade = s.cluster.isBeforeUpgrade
+	}
+}
+
+func (s *shelfSimulation) bookCount(e *paperEntry, row paperRow) {
+	var unloggedUnits int64 // The previous format does not record when committed units leave.
+	for _, m := range row.product.movements {
+		if e.ordersThatLeft != "" && e.ordersThatLeft != "none" && m.soldUnits > 0 && !m.at.After(row.at) {
+			s.bookMovement(m, m.at)
+		}
+		if row.reserved > 0 && m.isEnteredBeforeUpgrade && m.at.After(row.at) {
+			unloggedUnits += m.soldUnits
+		}
+	}
+	if books := &row.product.books; !row.at.Before(books.countedAt) {
+		books.countedAt = row.at
+		books.isCounted = true
+		books.unitsTakenForForeign = unloggedUnits
+	}
+}
+
+// mayHide reports whether the stock may lack the units of an entered movement that follows the latest count. That happens to a
+// delivery without a time of day, to a transfer that was on its way, and to an arrival between a listing and its entry.
+func (b *shelfBooks) mayHide(m *shelfMovement) bool {
+	includesArrivals := !b.isCounted && (b.hasInitialStock || b.isListedBeforeUpgrade)
+	return m.units > 0 && (!m.enteredAs.After(b.countedAt) || includesArrivals && m.enteredAs.Before(b.listedAt))
+}
+
+// checkShelves compares the stock of products with their shelves.
+func (s *shelfSimulation) checkShelves(products ...*shelfProduct) {
+	for _, product := range products {
+		books := &product.books
+		if !books.isListed() || books.isDiscontinued || books.wrongAnswers > 0 {
 			continue
 		}
-		sold := shop.unshippedUnits(product)
-		s.checkLevels(product.sku, "the shelf", shelfLevels{
-			"on_hand":   product.units,
-			"committed": sold,
-			"available": max(0, product.units-sold),
-			"short":     max(0, sold-product.units),
+		units, committed, mayLack := product.units, int64(0), books.unitsTakenForForeign
+		for _, shop := range s.shops {
+			committed += shop.unshippedUnits(product)
+		}
+		for _, m := range product.movements {
+			isEntered := !m.enteredAs.IsZero()
+			if !isEntered {
+				committed += m.soldUnits
+			}
+			switch {
+			case !m.at.After(books.countedAt):
+			case !isEntered:
+				units -= m.units
+			case books.mayHide(m):
+				mayLack += m.units
+			}
+		}
+		got := s.cluster.levels[product.sku]
+		if lacks := units - committed - got["available"] + got["short"]; lacks > 0 && lacks <= mayLack {
+			units -= lacks
+			s.tally["comparisons with a permitted undersell"]++
+		}
+		s.checkLevels(product.sku, "the shelf and the outstanding paperwork", shelfLevels{
+			"on_hand":   max(0, units),
+			"committed": committed,
+			"available": max(0, units-committed),
+			"short":     max(0, committed-units),
 		})
-		s.tally[shelfComparisons(shop)]++
+		s.tally["comparisons"]++
+	}
+}
+
+// compareAllShelves reads and checks all products and quotas.
+func (s *shelfSimulation) compareAllShelves() {
+	for _, shop := range s.shops {
+		s.cluster.readLevels(listedSKUs(shop.products)...)
+		s.checkShelves(shop.products...)
+		for _, store := range shop.storesWithQuotas() {
+			s.checkQuota(store)
+		}
+	}
+}
+
+func (s *shelfSimulation) checkQuota(store *shelfStore) {
+	s.cluster.readLevels(store.quota())
+	s.checkLevels(store.quota(), "the orders", shelfLevels{"available": store.quotaUses})
+}
+
+func listedSKUs(products []*shelfProduct) (skus []string) {
+	for _, product := range products {
+		if product.books.isListed() {
+			skus = append(skus, product.sku)
+		}
+	}
+	return skus
+}
+
+// takeInventory counts all shelves at a past time, and enters the counts. No difference may remain.
+func (s *shelfSimulation) takeInventory(at time.Time) {
+	for _, shop := range s.shops {
+		shop.now = at
+		shop.count(shop.products)
+		s.collectPaperwork(shop)
+	}
+	s.doOfficeWork(true)
+	if len(s.clerk.tasks) > 0 {
+		s.t.Fatalf("the clerk still keeps %d documents, want none", len(s.clerk.tasks))
+	}
+	s.compareAllShelves()
+	for _, shop := range s.shops {
+		for _, product := range shop.products {
+			s.checkLevels(product.sku, "the shelf", shelfLevels{"on_hand": product.units, "committed": shop.unshippedUnits(product)})
+		}
 	}
 }
 
@@ -35,66 +192,46 @@ func (s *shelfSimulation) checkLevels(sku, source string, want shelfLevels) {
 	s.t.Helper()
 	got := s.cluster.levels[sku]
 	for name, units := range want {
-		if got[name] != units {
+		if got == nil || got[name] != units {
 			s.failf(sku, "the SKU has %v, want %v according to %s", got, want, source)
 		}
 	}
 }
 
-// compareWithTwins runs a tool, and then its equivalent for the twins. Both must reject the same rows, and must leave the
-// same stock. It returns the result of the tool.
-func (s *shelfSimulation) compareWithTwins(e *paperEntry, action string, useTool, useSingleRoutes func() toolResult) toolResult {
-	var want toolResult
-	got := s.runTool(e, action, func() toolResult {
-		want = useSingleRoutes()
-		return useTool()
-	})
-	for _, sku := range e.skus() {
-		if (got.rejections[sku] == "") != (want.rejections[sku] == "") {
-			s.failf(sku, "the tool's rejection is %q, but that of the single route is %q", got.rejections[sku], want.rejections[sku])
-		}
-		s.checkLevels(sku, "its twin", s.cluster.levels[twinOf(sku)])
-	}
-	return got
+// levelsBefore returns the stock before an entry. A nightly file may have emptied a discontinued product since its last read.
+func (s *shelfSimulation) levelsBefore(e *paperEntry) map[string]shelfLevels {
+	isOnSale := func(product *shelfProduct) bool { return !product.books.isDiscontinued }
+	s.cluster.readLevels(listedSKUs(slices.DeleteFunc(e.products(), isOnSale))...)
+	return maps.Clone(s.cluster.levels)
 }
 
-// runTool runs a tool, and checks the stock against the tool's own statements.
-func (s *shelfSimulation) runTool(e *paperEntry, action string, useTool func() toolResult) toolResult {
-	if e.isRepeated {
-		action = "repeated " + action
-	}
-	s.tracef("%s of %v", action, e)
-	s.tally[fmt.Sprintf("%s: %s by %v", action, e.kind, e.tool)]++
-	before := maps.Clone(s.cluster.levels)
-	result := useTool()
-	s.cluster.readLevels(e.skus()...)
+// checkResult reads the SKUs of an entry, and compares them with the statements of its tool. before has their earlier levels.
+func (s *shelfSimulation) checkResult(e *paperEntry, result toolResult, before map[string]shelfLevels) {
+	skus := listedSKUs(e.products())
+	s.cluster.readLevels(skus...)
 	var addedShortfall int64
-	for _, sku := range e.skus() {
-		s.tracef("    %s: %v %s", sku, s.cluster.levels[sku], result.rejections[sku])
-		switch {
-		case result.rejections[sku] != "":
-			s.tally[fmt.Sprintf("rejected rows: %s by %s, %s", e.kind, e.tool.method, result.rejections[sku])]++
-			s.checkLevels(sku, "its state before the rejected row", before[sku])
-		case e.invalidRows[sku]:
-			s.failf(sku, "the invalid row was accepted, want a rejection")
-		case e.isRepeated:
-			s.checkLevels(sku, "its state before the repetition", before[sku])
-		}
+	for _, sku := range skus {
+		s.tracef("    %s: %v", sku, s.cluster.levels[sku])
 		addedShortfall += max(0, s.cluster.levels[sku]["short"]-before[sku]["short"])
+		// The reserved column of a repeated file can meet orders that have shipped since, before the upgrade.
+		if _, isRejected := result.rejections[sku]; !e.isConcurrent && (isRejected || e.isRepeated && !e.isNightly) {
+			s.checkLevels(sku, "its state before the entry", before[sku])
+		}
 	}
 	for _, prediction := range result.predictions {
-		s.checkLevels(prediction.sku, "the preview", prediction.levels)
+		if !e.isConcurrent && slices.Contains(skus, prediction.sku) {
+			s.checkLevels(prediction.sku, "the preview", prediction.levels)
+		}
 	}
 	if want := result.predictedShortfall; want != nil && addedShortfall != *want {
-		s.failf(e.skus()[0], "the shortfall of %v grew by %d, want %d according to the preview", e.skus(), addedShortfall, *want)
+		s.failf(skus[0], "the shortfall of %v grew by %d, want %d according to the preview", skus, addedShortfall, *want)
 	}
-	return result
 }
 
-// checkAccepted checks that a tool has accepted all rows of a valid entry.
-func (s *shelfSimulation) checkAccepted(e *paperEntry, result toolResult) {
-	for sku, code := range result.rejections {
-		s.failf(sku, "%s was rejected with %s, want success", e.id, code)
+// checkAccepted checks that a tool has accepted all rows.
+func (s *shelfSimulation) checkAccepted(subject string, result toolResult) {
+	for sku, problem := range result.rejections {
+		s.failf(sku, "%s was rejected with %s, want success: %s", subject, problem.Code, problem.Detail)
 	}
 }
 
@@ -106,9 +243,4 @@ func (s *shelfSimulation) checkPreview(sku string, preview, response any) {
 		got, _ := json.Marshal(response)
 		s.failf(sku, "the response differs from the preview:\nresponse %s\npreview  %s", got, want)
 	}
-}
-
-// shelfComparisons is the situation under which the tally counts the comparisons with the shelves of a shop.
-func shelfComparisons(shop *shelfShop) string {
-	return "comparisons with a shelf of the shop " + string(shop.habit)
 }

@@ -23,10 +23,9 @@ type shelfCluster struct {
 	*runningCommand
 	t      *testing.T
 	levels map[string]shelfLevels // The last result of readLevels for each SKU.
+	// isBeforeUpgrade means that the cluster still has the previous format.
+	isBeforeUpgrade bool
 }
-
-// twinOf returns the SKU that gets the documents of another SKU through the single routes.
-func twinOf(sku string) string { return sku + "-twin" }
 
 func startShelfCluster(t *testing.T, activeShards int) *shelfCluster {
 	args := clitest.WithFreePortFlags("dev", "--nodes", "1", "--seed", "none", "--shards", "2", "--in-use", strconv.Itoa(activeShards))
@@ -37,21 +36,18 @@ func (c *shelfCluster) advanceClock(to time.Time) {
 	advanceDevClock(c.t, c.addrs, api.TimeOf(to))
 }
 
-// create creates the SKU of a product, and its twin.
-func (c *shelfCluster) create(product *shelfProduct) {
-	for _, sku := range []string{product.sku, twinOf(product.sku)} {
-		apitest.MustCall(c.t, http.StatusCreated, http.MethodPut, c.addrs.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": product.units})
-	}
-	c.readLevels(product.sku)
+func (c *shelfCluster) create(sku string, units int64) {
+	apitest.MustCall(c.t, http.StatusCreated, http.MethodPut, c.addrs.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": units})
+	c.readLevels(sku)
 }
 
-// sell sells units of a SKU and of its twin in one order, and returns the order's ID.
-func (c *shelfCluster) sell(buyer, sku string, units int64) string {
-	cart := api.ReserveRequest{BuyerID: buyer, Lines: []api.Line{{SKU: sku, Quantity: units}, {SKU: twinOf(sku), Quantity: units}}}
+// sell confirms an order, and returns its ID.
+func (c *shelfCluster) sell(buyer string, lines []api.Line) string {
+	cart := api.ReserveRequest{BuyerID: buyer, Lines: lines}
 	var order api.Reservation
 	apitest.MustCall(c.t, http.StatusCreated, http.MethodPost, c.addrs.HTTP, "/v1/reservations", buyer, cart).Decode(c.t, &order)
 	apitest.MustCall(c.t, http.StatusOK, http.MethodPost, c.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
-	c.readLevels(sku)
+	c.readLevels(lines[0].SKU)
 	return order.ID
 }
 
@@ -60,21 +56,19 @@ func (c *shelfCluster) readSKU(sku string) (got api.SKU) {
 	return got
 }
 
-// readLevels waits until the shards have settled, and then reads the given SKUs and their twins into c.levels.
+// readLevels waits until the shards have settled, and then reads the given SKUs into c.levels.
 func (c *shelfCluster) readLevels(skus ...string) {
-	c.waitUntilSettled(skus[0])
-	for _, original := range skus {
-		for _, sku := range []string{original, twinOf(original)} {
-			got := c.readSKU(sku)
-			c.levels[sku] = shelfLevels{
-				"on_hand":   got.OnHand,
-				"booked":    got.Booked,
-				"committed": got.Committed,
-				"short":     got.Short,
-				"available": got.Available + got.InTransit, // The shards may rebalance their units at any time.
-
-				"last_counted_at": int64(got.LastCountedAt),
-			}
+	for i, sku := range skus {
+		if i == 0 {
+			c.waitUntilSettled(sku)
+		}
+		got := c.readSKU(sku)
+		c.levels[sku] = shelfLevels{
+			"on_hand":   got.OnHand,
+			"booked":    got.Booked,
+			"committed": got.Committed,
+			"short":     got.Short,
+			"available": got.Available + got.InTransit, // The shards may rebalance their units at any time.
 		}
 	}
 }

@@ -3,21 +3,37 @@ package main
 // This part of the shelf test sends requests too early, too late, twice or without a required field. Its rules are:
 //   - A request that cannot work fails, changes nothing, and does not spend its idempotency key.
 //   - A retry changes nothing, even after the opposite change.
+//   - A count file that is unclear or incomplete changes nothing.
 
 import (
+	"fmt"
+	"maps"
 	"net/http"
+	"strings"
+
+	"stockade/router/api"
 )
+
+// spareSKU is an empty shelf that belongs to no shop.
+const spareSKU = "spare"
 
 // makeError makes one error about an unshipped order, if there is one, and one error about a SKU. The shop must report each
 // shipment. No error changes the units on a shelf.
 func (s *shelfSimulation) makeError(shop *shelfShop) {
-	aboutSKU := []func(*shelfShop, string){s.omitKeys, s.moveWithBackAt, s.shipUntilFarCutoff, s.retryMove, s.retryResume, s.retryPolicyChange}
 	aboutOrder := []func(*shelfShop, *shelfOrder){s.returnEarly, s.cancelShipmentEarly, s.shipCanceledOrder}
-	if len(shop.unshipped) > 0 {
-		aboutOrder[s.rnd.IntN(len(aboutOrder))](shop, shop.unshipped[s.rnd.IntN(len(shop.unshipped))])
+	if !s.cluster.isBeforeUpgrade {
+		aboutOrder = append(aboutOrder, s.retryKeylessShipment, s.retryKeylessReturn)
 	}
-	aboutSKU[s.rnd.IntN(len(aboutSKU))](shop, shop.someProducts()[0].sku)
-	s.checkShelves(shop)
+	if len(shop.unshipped) > 0 {
+		pickOne(s.rnd, aboutOrder...)(shop, pickOne(s.rnd, shop.unshipped...))
+	}
+	aboutSKU := []func(*shelfShop, string){
+		s.omitKeys, s.moveWithBackAt, s.shipUntilFarCutoff, s.retryMove, s.retryResume, s.retryPolicyChange, s.importUnclearRows,
+	}
+	if product := pickOne(s.rnd, shop.products...); product.books.isListed() {
+		pickOne(s.rnd, aboutSKU...)(shop, product.sku)
+	}
+	s.checkShelves(shop.products...)
 }
 
 // expectCode sends a request, or runs its command if it has one. An empty code means success.
@@ -25,7 +41,7 @@ func (s *shelfSimulation) expectCode(sku string, r toolRequest, want string) {
 	s.t.Helper()
 	usesCLI := r.args != nil && s.rnd.IntN(3) == 0
 	s.tracef("request for %s: %s %v (key %q, CLI %t)", sku, r.path, r.body, r.key, usesCLI)
-	if got := s.send(r, usesCLI, new(struct{})); got != want {
+	if got := s.send(r, usesCLI, new(struct{})).Code; got != want {
 		s.failf(sku, "%s returned the code %q, want %q", r.path, got, want)
 	}
 	s.cluster.readLevels(sku)
@@ -45,6 +61,20 @@ func newWholeOrderRequest(verb, id, key string) toolRequest {
 	}
 }
 
+// noteDeparture tells the checks that the units of an order have stopped being committed, although the shelf is the same.
+func (s *shelfSimulation) noteDeparture(order *shelfOrder) {
+	m := &shelfMovement{product: order.product, soldUnits: order.units, at: s.now}
+	order.product.movements = append(order.product.movements, m)
+	s.bookMovement(m, s.now)
+}
+
+// noteWholeReturn is noteDeparture for an order that has ended, which also frees its use of a quota.
+func (s *shelfSimulation) noteWholeReturn(shop *shelfShop, order *shelfOrder) {
+	s.noteDeparture(order)
+	shop.forgetUnshipped(order)
+	order.product.store.quotaUses++
+}
+
 // returnEarly lets an order leave and come back. The return is reported before the shipment, and then without its kind of units.
 func (s *shelfSimulation) returnEarly(shop *shelfShop, order *shelfOrder) {
 	s.tally["errors: early returns"]++
@@ -59,7 +89,7 @@ func (s *shelfSimulation) returnEarly(shop *shelfShop, order *shelfOrder) {
 	s.expectCode(sku, withFrom, "")
 	s.expectNoChange(sku, withFrom, "")
 	s.expectNoChange(sku, shipment, "")
-	shop.forgetUnshipped(order)
+	s.noteWholeReturn(shop, order)
 }
 
 // cancelShipmentEarly voids the label of an order that never left. The cancellation is reported before the shipment.
@@ -76,6 +106,47 @@ func (s *shelfSimulation) cancelShipmentEarly(shop *shelfShop, order *shelfOrder
 	s.expectCode(sku, cancellation, "")
 	s.expectNoChange(sku, cancellation, "")
 	s.expectNoChange(sku, shipment, "")
+	s.noteDeparture(order)
+}
+
+// newKeylessRequest returns a request that has no command, because the commands always send a key.
+func newKeylessRequest(verb, id string) toolRequest {
+	return toolRequest{path: "/v1/reservations/" + id + "/" + verb, body: map[string]any{}}
+}
+
+// retryKeylessShipment voids the label of an order between its shipment and the retry of that shipment.
+func (s *shelfSimulation) retryKeylessShipment(shop *shelfShop, order *shelfOrder) {
+	s.tally["errors: retried shipments without a key"]++
+	sku := order.product.sku
+	cancellation := newWholeOrderRequest("cancel-shipment", order.id, shop.nextName("label"))
+	cancellation.set("happened_at", formatPaperTime(s.now))
+
+	s.expectCode(sku, newWholeOrderRequest("ship", order.id, shop.nextName("shipment")), "")
+	s.expectNoChange(sku, newKeylessRequest("ship", order.id), "")
+	s.expectCode(sku, cancellation, "")
+	s.expectNoChange(sku, newKeylessRequest("ship", order.id), keyRequired)
+	s.noteDeparture(order)
+}
+
+// retryKeylessReturn lets the first unit of an order leave and come back. The retry of that return follows the second shipment.
+func (s *shelfSimulation) retryKeylessReturn(shop *shelfShop, order *shelfOrder) {
+	if order.units == 1 {
+		return
+	}
+	s.tally["errors: retried returns without a key"]++
+	sku := order.product.sku
+	firstShipment := newOrderRequest("ship", order.id, sku, 1)
+	firstShipment.key = shop.nextName("shipment")
+	keyless := newKeylessRequest("return", order.id)
+	keyless.body["from"] = "shipped"
+
+	s.expectCode(sku, firstShipment, "")
+	s.expectCode(sku, keyless, "")
+	s.expectCode(sku, newWholeOrderRequest("ship", order.id, shop.nextName("shipment")), "")
+	s.expectNoChange(sku, keyless, keyRequired)
+	keyless.key = shop.nextName("return")
+	s.expectCode(sku, keyless, "")
+	s.noteWholeReturn(shop, order)
 }
 
 // shipCanceledOrder cancels an order, which needs no kind of units, and then reports its shipment.
@@ -89,22 +160,13 @@ func (s *shelfSimulation) shipCanceledOrder(shop *shelfShop, order *shelfOrder) 
 	s.expectCode(sku, cancellation, "")
 	s.expectNoChange(sku, newWholeOrderRequest("ship", order.id, shop.nextName("shipment")), "reservation-canceled")
 	s.expectNoChange(sku, cancellation, "")
-	shop.forgetUnshipped(order)
-}
-
-func newMoveRequest(from, to, key string) toolRequest {
-	r := newSKURequest("move", from)
-	r.key = key
-	r.body["quantity"] = 1
-	r.args = append(r.args, "1")
-	r.set("to_sku", to)
-	return r
+	s.noteWholeReturn(shop, order)
 }
 
 func (s *shelfSimulation) omitKeys(_ *shelfShop, sku string) {
 	s.tally["errors: missing keys"]++
 	adjustment := toolRequest{path: "/v1/skus/" + sku + "/adjust", body: map[string]any{"delta": 1, "reason": "found"}}
-	move := newMoveRequest(sku, twinOf(sku), "")
+	move := newMoveRequest(sku, spareSKU, 1, "")
 	move.args = nil // The commands always send a key.
 	s.expectNoChange(sku, adjustment, "invalid-request")
 	s.expectNoChange(sku, move, "invalid-request")
@@ -112,7 +174,7 @@ func (s *shelfSimulation) omitKeys(_ *shelfShop, sku string) {
 
 func (s *shelfSimulation) moveWithBackAt(shop *shelfShop, sku string) {
 	s.tally["errors: moves with back_at"]++
-	move := newMoveRequest(sku, twinOf(sku), shop.nextName("move"))
+	move := newMoveRequest(sku, spareSKU, 1, shop.nextName("move"))
 	move.body["back_at"] = formatPaperTime(s.now.Add(shiftDuration))
 	move.args = nil // The command has no such flag.
 	s.expectNoChange(sku, move, "invalid-request")
@@ -128,15 +190,15 @@ func (s *shelfSimulation) shipUntilFarCutoff(shop *shelfShop, sku string) {
 	}
 }
 
-// retryMove carries a unit to the twin's shelf and back, and then retries the first move.
+// retryMove carries a unit to the spare shelf and back, and then retries the first move.
 func (s *shelfSimulation) retryMove(shop *shelfShop, sku string) {
 	if s.cluster.levels[sku]["available"] == 0 {
 		return
 	}
 	s.tally["errors: retried moves"]++
-	move := newMoveRequest(sku, twinOf(sku), shop.nextName("move"))
+	move := newMoveRequest(sku, spareSKU, 1, shop.nextName("move"))
 	s.expectCode(sku, move, "")
-	s.expectCode(sku, newMoveRequest(twinOf(sku), sku, shop.nextName("move")), "")
+	s.expectCode(sku, newMoveRequest(spareSKU, sku, 1, shop.nextName("move")), "")
 	s.expectNoChange(sku, move, "")
 }
 
@@ -172,4 +234,45 @@ func (s *shelfSimulation) retryPolicyChange(shop *shelfShop, sku string) {
 	if got := s.cluster.readSKU(sku).MaxPerReservation; got != laterLimit {
 		s.failf(sku, "the limit is %d after the retry of an earlier change, want %d", got, laterLimit)
 	}
+}
+
+// expectRejectedFile imports a count of which a row or the whole file must be rejected, and checks that a SKU keeps its stock.
+func (s *shelfSimulation) expectRejectedFile(sku, file string, parameters map[string]string, want string) {
+	all := map[string]string{"existing": "count", "shipped": "none", "counted_at": formatPaperTime(s.now)}
+	maps.Copy(all, parameters)
+	before := s.cluster.levels[sku]
+	result := s.importFile(&paperEntry{tool: shelfTool{usesCLI: s.rnd.IntN(3) == 0}}, stockFile{file, []string{sku}, all})
+	if len(result.rejections) == 0 {
+		s.failf(sku, "the import of %q with %v succeeded, want %s", file, all, want)
+	}
+	for _, problem := range result.rejections {
+		if problem.Code != want {
+			s.failf(sku, "the import of %q with %v was rejected with %+v, want %s", file, all, problem, want)
+		}
+	}
+	s.cluster.readLevels(sku)
+	s.checkLevels(sku, "its state before the import", before)
+}
+
+func (s *shelfSimulation) importUnclearRows(_ *shelfShop, sku string) {
+	s.tally["errors: unclear rows"]++
+	s.expectRejectedFile(sku, erpHeadings+sku+";Gr\xF6\xDFe;;0\r\n", nil, "invalid-request")
+	allowsCreation := map[string]string{"allow": api.ObjectionCountCreatesSKU}
+	s.expectRejectedFile(sku, erpHeadings+strings.ToUpper(sku)+";Gr\xF6\xDFe;5;0\r\n", allowsCreation, api.ObjectionSimilarSKU)
+}
+
+// importIncompleteCatalog imports the first row of a large count, with the right prefix and with a mistyped one.
+func (s *shelfSimulation) importIncompleteCatalog() {
+	const headings, size = "sku,on_hand\n", 102
+	catalog := stockFile{content: headings}
+	for i := range size {
+		catalog.skus = append(catalog.skus, fmt.Sprint("catalog:", i))
+		catalog.content += catalog.skus[i] + ",5\n"
+	}
+	catalog.parameters = map[string]string{"counted_at": formatPaperTime(s.now.Add(-officeDuration))}
+	s.checkAccepted("the catalog", s.importFile(&paperEntry{}, catalog))
+	last, firstRow := catalog.skus[size-1], headings+catalog.skus[0]+",5\n"
+	s.cluster.readLevels(last)
+	s.expectRejectedFile(last, firstRow, map[string]string{"missing": "zero", "prefix": "catalog:"}, api.ObjectionEmptiesCatalog)
+	s.expectRejectedFile(last, firstRow, map[string]string{"missing": "zero", "prefix": "catlog:"}, "invalid-request")
 }

@@ -80,6 +80,23 @@ func (s *shelfSimulation) tryToRun(args ...string) clitest.Result {
 	return runCLI(s.t, append(args, "--ops-url", "http://"+s.cluster.addrs.Ops)...)
 }
 
+// moveToRestoredCluster replaces the cluster without any loss, while some paperwork is outstanding.
+func (s *shelfSimulation) moveToRestoredCluster(activeShards int) {
+	s.clerk.expectsRestore = true
+	s.doOfficeWork(false)
+	s.clerk.expectsRestore = false
+	backup := filepath.Join(s.t.TempDir(), "backup")
+	s.mustRun("backup", backup)
+	s.cluster.stop(s.t, exitOK)
+	levels := s.cluster.levels
+	s.cluster = startShelfCluster(s.t, activeShards)
+	s.cluster.levels = levels
+	s.cluster.advanceClock(s.now.Add(officeDuration / 2))
+	s.mustRun("restore", backup, "--yes")
+	s.mustRun("cluster", "resume-sales", "--allow", api.ObjectionMissingOrders)
+	s.compareAllShelves()
+}
+
 // runUntilDisaster takes a backup, continues, and stops the cluster.
 func (s *shelfSimulation) runUntilDisaster(splits, upgrades bool) *shelfDisaster {
 	exporter := startShelfExporter(s.t, s.cluster)
@@ -143,13 +160,6 @@ func (d *shelfDisaster) restoreAndReenter(files []string) (result reentryResult)
 	return result
 }
 
-func (d *shelfDisaster) compareAllShelves() {
-	for _, product := range d.shops[0].products {
-		d.cluster.readLevels(product.sku)
-	}
-	d.checkShelves(d.shops[0])
-}
-
 func (d *shelfDisaster) checkDamagedFiles(files []string) reentryResult {
 	lost := eventTimes(d.files)
 	for id := range eventTimes(files) {
@@ -198,11 +208,7 @@ func (d *shelfDisaster) checkCompleteFiles(files []string) {
 
 // checkCountFromOutage lets staff count all shelves before the re-entry, and enter that count after it.
 func (d *shelfDisaster) checkCountFromOutage() {
-	shop := d.shops[0]
-	shop.now = d.now.Add(officeDuration)
-	shop.count(shop.products)
+	countedAt := d.now.Add(officeDuration)
 	d.now = d.now.Add(shiftDuration)
-	d.collectPaperwork(shop)
-	d.doOfficeWork(true)
-	d.compareAllShelves()
+	d.takeInventory(countedAt)
 }

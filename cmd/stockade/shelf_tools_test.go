@@ -1,22 +1,21 @@
 package main
 
-// This part of the shelf test sends a document through a tool. Each tool has a route and a command.
+// This part of the shelf test sends a document through a tool.
 
 import (
 	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"stockade/cmd/stockade/cli"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/tests/harness/apitest"
 )
@@ -25,6 +24,7 @@ type entryMethod string
 
 const (
 	bySingleRoute entryMethod = "single route"
+	byBatch       entryMethod = "batch" // It has no command.
 	byBulkChange  entryMethod = "bulk change"
 	byImport      entryMethod = "import"
 )
@@ -43,7 +43,7 @@ func (t shelfTool) String() string {
 
 // toolResult contains what a tool and its preview have reported.
 type toolResult struct {
-	rejections  map[string]string // The error code of each rejected SKU.
+	rejections  map[string]api.Problem // By SKU.
 	undoID      string
 	predictions []stockPrediction
 	// predictedShortfall is the number of units by which the shortfalls grow, or nil if the preview does not say.
@@ -55,11 +55,14 @@ type stockPrediction struct {
 	levels shelfLevels
 }
 
-func newToolResult() toolResult { return toolResult{rejections: map[string]string{}} }
+func newToolResult() toolResult { return toolResult{rejections: map[string]api.Problem{}} }
 
-func (r *toolResult) rejectAll(e *paperEntry, code string) {
-	for _, sku := range e.skus() {
-		r.rejections[sku] = code
+// reject records the rejection of SKUs, unless the problem is empty.
+func (r *toolResult) reject(problem api.Problem, skus ...string) {
+	for _, sku := range skus {
+		if problem.Code != "" {
+			r.rejections[sku] = problem
+		}
 	}
 }
 
@@ -87,28 +90,21 @@ func (r *toolResult) predictCountDifference(difference *api.CountDifference) {
 	}
 }
 
-// methodsFor returns the methods that can enter a document. The single route is rare, because the twins always use it.
-func methodsFor(p *paper) []entryMethod {
-	methods := []entryMethod{bySingleRoute}
-	first := p.rows[0]
-	rowsDiffer := slices.ContainsFunc(p.rows, func(row paperRow) bool { return row.units != first.units || !row.at.Equal(first.at) })
-	if p.kind == pickupPaper || p.kind == movementPaper && !rowsDiffer {
-		methods = append(methods, byBulkChange, byBulkChange)
-	}
-	if p.kind == countPaper || p.kind == movementPaper && first.units > 0 {
-		methods = append(methods, byImport, byImport, byImport)
-	}
-	return methods
-}
-
-func (s *shelfSimulation) enter(e *paperEntry) toolResult {
+// useTool sends an entry. It changes nothing in s, so that two entries can be sent concurrently.
+func (s *shelfSimulation) useTool(e *paperEntry) toolResult {
 	switch e.tool.method {
+	case byBatch:
+		return s.enterByBatch(e)
 	case byBulkChange:
 		return s.enterByBulkChange(e)
 	case byImport:
-		return s.enterByImport(e)
+		return s.importFile(e, writeStockFile(e))
 	}
-	return s.enterBySingleRoute(e, func(sku string) string { return sku }, e.tool.usesCLI)
+	result := newToolResult()
+	for _, row := range e.rows {
+		result.reject(s.enterRow(e, row), row.product.sku)
+	}
+	return result
 }
 
 // toolRequest is an operation both as a request and as a command line.
@@ -126,26 +122,30 @@ func (r *toolRequest) set(field string, value any) {
 	r.args = append(r.args, fmt.Sprintf("--%s=%v", cli.FlagName(field), value))
 }
 
-func (r *toolRequest) setHappenedAt(e *paperEntry, row paperRow) {
+// setOptions adds the time of a movement, and the objection that the clerk overrides.
+func (r *toolRequest) setOptions(e *paperEntry, row paperRow) {
 	if !e.isUndated {
-		r.set("happened_at", formatPaperTime(row.at))
+		r.set("happened_at", e.typedTime(row))
+	}
+	if e.allow != "" {
+		*r = r.withOption("allow", e.allow)
 	}
 }
 
-// withOption returns a copy that has a Boolean query parameter, and the flag of the same name.
-func (r toolRequest) withOption(name string) toolRequest {
+// withOption returns a copy that has a query parameter, and the flag of the same name.
+func (r toolRequest) withOption(name, value string) toolRequest {
 	separator := "?"
 	if strings.Contains(r.path, "?") {
 		separator = "&"
 	}
-	r.path += separator + name + "=1"
-	r.args = slices.Concat(r.args, []string{"--" + cli.FlagName(name)})
+	r.path += separator + name + "=" + value
+	r.args = slices.Concat(r.args, []string{"--" + cli.FlagName(name) + "=" + value})
 	return r
 }
 
 // send sends a request or runs its command, and decodes the result. If the operation is rejected as a whole, it returns
-// the error code instead.
-func (s *shelfSimulation) send(r toolRequest, usesCLI bool, result any) (code string) {
+// the problem instead.
+func (s *shelfSimulation) send(r toolRequest, usesCLI bool, result any) api.Problem {
 	if usesCLI {
 		if r.key != "" {
 			r.args = slices.Concat(r.args, []string{"--idempotency-key", r.key})
@@ -161,19 +161,19 @@ func (s *shelfSimulation) send(r toolRequest, usesCLI bool, result any) (code st
 	if err != nil {
 		s.t.Fatalf("%s %s: %v", method, r.path, err)
 	}
-	if response.Status != http.StatusOK {
-		return s.rejectionCode(r.path, response.Body)
+	if response.Status/100 != 2 {
+		return s.decodeProblem(r.path, response.Body)
 	}
 	response.Decode(s.t, result)
-	return ""
+	return api.Problem{}
 }
 
 // runCommand is like send for a command line. A command that rejects only some rows prints its result, and fails.
-func (s *shelfSimulation) runCommand(args []string, result any) (code string) {
+func (s *shelfSimulation) runCommand(args []string, result any) api.Problem {
 	got := runCLI(s.t, slices.Concat(args, []string{"--json", "--ops-url", "http://" + s.cluster.addrs.Ops})...)
 	if got.ExitCode == exitError && got.Stdout == "" {
 		lines := strings.Split(strings.TrimSpace(got.Stderr), "\n")
-		return s.rejectionCode(strings.Join(args, " "), []byte(lines[len(lines)-1]))
+		return s.decodeProblem(strings.Join(args, " "), []byte(lines[len(lines)-1]))
 	}
 	var rows struct {
 		Refused int `json:"refused"`
@@ -182,30 +182,20 @@ func (s *shelfSimulation) runCommand(args []string, result any) (code string) {
 		s.t.Fatalf("%q returned %+v, want a JSON document", args, got)
 	}
 	// The preview of an undo succeeds even if it predicts rejections.
-	if mustFail := rows.Refused > 0; mustFail != (got.ExitCode == exitError) && !slices.Contains(args, "--dry-run") {
+	if mustFail := rows.Refused > 0; mustFail != (got.ExitCode == exitError) && !slices.Contains(args, "--dry-run=true") {
 		s.t.Fatalf("%q returned %+v, want exit code 1 exactly if a row is rejected", args, got)
 	}
-	return ""
+	return api.Problem{}
 }
 
-// rejectionCode returns the code of a problem document. The test injects no faults, so the problem must be a client error.
-func (s *shelfSimulation) rejectionCode(operation string, document []byte) string {
-	var problem api.Problem
-	if err := json.Unmarshal(document, &problem); err != nil || problem.Status/100 != 4 || problem.Retryable {
+// decodeProblem decodes a problem document. The test injects no faults, so only the upgrade can cause a server error.
+func (s *shelfSimulation) decodeProblem(operation string, document []byte) (problem api.Problem) {
+	err := json.Unmarshal(document, &problem)
+	isFinal := problem.Status/100 == 4 && !problem.Retryable
+	if err != nil || !isFinal && problem.Code != notFinalized {
 		s.t.Fatalf("%s returned %s, want success or a final rejection", operation, document)
 	}
-	return problem.Code
-}
-
-// enterBySingleRoute sends one request for each row. target returns the SKU that gets the row.
-func (s *shelfSimulation) enterBySingleRoute(e *paperEntry, target func(sku string) string, usesCLI bool) toolResult {
-	result := newToolResult()
-	for _, row := range e.rows {
-		if code := s.enterRow(e, row, target(row.product.sku), usesCLI); code != "" {
-			result.rejections[row.product.sku] = code
-		}
-	}
-	return result
+	return problem
 }
 
 func newSKURequest(verb, sku string) toolRequest {
@@ -220,81 +210,120 @@ func newOrderRequest(verb, id, sku string, units int64) toolRequest {
 	}
 }
 
-// enterRow sends a row through its single route, and returns the code of a rejection.
-func (s *shelfSimulation) enterRow(e *paperEntry, row paperRow, sku string, usesCLI bool) (code string) {
+// newUnitsRequest returns a request whose command takes a number of units as an argument.
+func newUnitsRequest(verb, sku, field string, units int64) toolRequest {
+	r := newSKURequest(verb, sku)
+	r.body[field] = units
+	r.args = append(r.args, fmt.Sprint(units))
+	return r
+}
+
+func newMoveRequest(from, to string, units int64, key string) toolRequest {
+	r := newUnitsRequest("move", from, "quantity", units)
+	r.key = key
+	r.set("to_sku", to)
+	return r
+}
+
+// enterRow sends a row through its single route, and returns its rejection.
+func (s *shelfSimulation) enterRow(e *paperEntry, row paperRow) api.Problem {
 	var r toolRequest
-	switch {
-	case e.hasOnlyDates && e.invalidRows[row.product.sku]: // The single routes accept no date, so they lack this rule.
-		return "invalid-request"
-	case e.kind == countPaper:
-		return s.enterCountRow(e, row, sku, usesCLI)
-	case e.kind == shipmentPaper:
+	sku := row.product.sku
+	switch e.kind {
+	case listingPaper:
+		r = toolRequest{method: http.MethodPut, path: "/v1/skus/" + sku, body: map[string]any{}, args: []string{"sku", "put", sku}}
+		r.set("on_hand", row.units)
+		if !e.hasNoTime {
+			r.set("counted_at", e.typedTime(row))
+		}
+		return s.send(r, e.tool.usesCLI, new(struct{}))
+	case countPaper:
+		r = newUnitsRequest("count", sku, "counted", row.units)
+		r.key = e.id
+		r.set("counted_at", e.typedTime(row))
+		s.shipBeforeCount(e, row)
+		return s.send(r, e.tool.usesCLI, new(struct{}))
+	case shipmentPaper:
 		r = newOrderRequest("ship", e.orderID, sku, row.units)
-	case e.kind == returnPaper:
+	case returnPaper:
 		r = newOrderRequest("return", e.orderID, sku, row.units)
 		r.set("from", "shipped")
-	case e.kind == pickupPaper:
+	case pickupPaper:
 		r = newSKURequest("ship", sku)
 		r.set("sold_before", formatPaperTime(e.soldBefore))
-	case row.units > 0:
-		r = newSKURequest("restock", sku)
-		r.body["quantity"] = row.units
-		r.args = append(r.args, fmt.Sprint(row.units))
-	default:
+	case transferPaper:
+		r = newMoveRequest(sku, row.target.sku, row.units, e.id)
+	case deliveryPaper:
+		r = newUnitsRequest("restock", sku, "quantity", row.units)
+	case removalPaper:
 		r = newSKURequest("adjust", sku)
 		r.set("delta", row.units)
-		r.set("reason", "lost")
+		r.set("reason", removalReason)
 		r.set("allow_negative", true)
 	}
-	r.key = e.id + "-" + sku
-	r.setHappenedAt(e, row)
-	return s.send(r, usesCLI, new(struct{}))
-}
-
-// enterCountRow sends a count, and the shipment that an import would send for it.
-func (s *shelfSimulation) enterCountRow(e *paperEntry, row paperRow, sku string, usesCLI bool) (code string) {
-	r := newSKURequest("count", sku)
 	r.key = e.id
-	r.body["counted"] = row.units
-	r.args = append(r.args, fmt.Sprint(row.units))
-	r.set("counted_at", formatPaperTime(row.at))
-	if e.invalidRows[row.product.sku] {
-		return s.send(r, usesCLI, new(struct{}))
+	if e.isKeyless {
+		r = newKeylessRequest("ship", e.orderID)
 	}
-	s.shipBeforeRecount(e, row, sku, usesCLI)
-	code = s.send(r, usesCLI, new(struct{}))
-	if code == "shipping-unknown" && e.shipped != "" { // This is the only case to which the parameter shipped applies.
-		s.shipBeforeCount(e.shipped, row, sku, usesCLI)
-		code = s.send(r, usesCLI, new(struct{}))
-	}
-	return code
+	r.setOptions(e, row)
+	return s.send(r, e.tool.usesCLI, new(struct{}))
 }
 
-func (s *shelfSimulation) shipBeforeRecount(e *paperEntry, row paperRow, sku string, usesCLI bool) {
-	if e.recountShipped != "" && s.cluster.levels[sku]["committed"] > 0 {
-		s.shipBeforeCount(e.recountShipped, row, sku, usesCLI)
-	}
-}
+const removalReason = "sold or lost"
 
-// shipBeforeCount reports the orders that had left at the time of a count.
-func (s *shelfSimulation) shipBeforeCount(orders string, row paperRow, sku string, usesCLI bool) {
-	r := newSKURequest("ship", sku)
-	switch orders {
-	case "none":
-		r.set("sold_before", "2000-01-01T00:00:00Z")
-	case "all":
-		r.set("sold_before", formatPaperTime(row.at))
-	default:
-		r.set("sold_before", orders)
+// shipBeforeCount reports the orders that had left at the time of a count, as an import would.
+func (s *shelfSimulation) shipBeforeCount(e *paperEntry, row paperRow) {
+	if e.ordersThatLeft == "" || e.isMistyped(row) || !row.product.books.isListed() {
+		return
 	}
+	cutoffs := map[string]string{"none": "2000-01-01T00:00:00Z", "all": formatPaperTime(row.at)}
+	r := newSKURequest("ship", row.product.sku)
+	r.set("sold_before", cmp.Or(cutoffs[e.ordersThatLeft], e.ordersThatLeft))
 	r.set("happened_at", formatPaperTime(row.at))
-	if code := s.send(r, usesCLI, new(struct{})); code != "" {
-		s.failf(row.product.sku, "the shipment of %s before its count was rejected with %s, want success", sku, code)
+	if problem := s.send(r, e.tool.usesCLI, new(struct{})); problem.Code != "" {
+		s.failf(row.product.sku, "the shipment before the count was rejected with %+v, want success", problem)
 	}
+}
+
+// enterByBatch sends all rows in one batch of counts or of movements.
+func (s *shelfSimulation) enterByBatch(e *paperEntry) toolResult {
+	list := "movements"
+	var items []map[string]any
+	for _, row := range e.rows {
+		item := map[string]any{"happened_at": e.typedTime(row)}
+		switch e.kind {
+		case countPaper:
+			list = "counts"
+			item = map[string]any{"counted": row.units, "counted_at": e.typedTime(row)}
+			s.shipBeforeCount(e, row)
+		case deliveryPaper:
+			maps.Copy(item, map[string]any{"op": api.MovementRestock, "quantity": row.units})
+			if s.isUpgraded() { // The previous format compares the reference of a retry.
+				item["reference"] = "from the feed"
+			}
+		case transferPaper:
+			maps.Copy(item, map[string]any{"op": api.MovementMove, "quantity": row.units, "to_sku": row.target.sku})
+		default:
+			maps.Copy(item, map[string]any{"op": api.MovementAdjust, "delta": row.units, "reason": removalReason})
+		}
+		item["sku"], item["idempotency_key"] = row.product.sku, e.id
+		items = append(items, item)
+	}
+	var response struct {
+		Results []struct{ Problem api.Problem }
+	}
+	problem := s.send(toolRequest{path: "/v1/" + list + "/batch", body: map[string]any{list: items}}, false, &response)
+	result := newToolResult()
+	result.reject(problem, e.skus()...)
+	for i, item := range response.Results {
+		result.reject(item.Problem, e.rows[i].product.sku)
+	}
+	return result
 }
 
 func (s *shelfSimulation) enterByBulkChange(e *paperEntry) toolResult {
-	r := toolRequest{path: "/v1/bulk", key: e.id, body: map[string]any{"skus": e.skus()}, args: append([]string{"sku", "bulk", "--yes"}, e.skus()...)}
+	r := toolRequest{path: "/v1/bulk", body: map[string]any{"skus": e.skus()}, args: append([]string{"sku", "bulk", "--yes"}, e.skus()...)}
+	r.key = fmt.Sprint(e.id, "/", len(e.rows), "/", e.skus()[0]) // The clerk may enter a document in parts.
 	row := e.rows[0]
 	if e.kind == pickupPaper {
 		r.set("sold_before", formatPaperTime(e.soldBefore))
@@ -304,7 +333,7 @@ func (s *shelfSimulation) enterByBulkChange(e *paperEntry) toolResult {
 	if row.units < 0 {
 		r.set("allow_negative", true)
 	}
-	r.setHappenedAt(e, row)
+	r.setOptions(e, row)
 	result, preview, response := s.previewAndRunBulkJob(e, r)
 	result.undoID = response.ID
 	result.predictShipments(preview.Shipments)
@@ -327,19 +356,19 @@ func (s *shelfSimulation) undo(e *paperEntry, id string) toolResult {
 // previewAndRunBulkJob sends a bulk change or an undo, first as a dry run.
 func (s *shelfSimulation) previewAndRunBulkJob(e *paperEntry, r toolRequest) (result toolResult, preview, response api.BulkResult) {
 	result = newToolResult()
-	r = r.withOption("list_rejected")
-	previewCode := s.send(r.withOption("dry_run"), e.tool.usesCLI, &preview)
-	code := s.send(r, e.tool.usesCLI, &response)
+	r = r.withOption("list_rejected", "true")
+	previewCode := s.send(r.withOption("dry_run", "true"), e.tool.usesCLI, &preview).Code
+	problem := s.send(r, e.tool.usesCLI, &response)
 	if len(preview.Objections) > 0 {
 		previewCode = preview.Objections[0].Code
 	}
-	s.checkPreview(e.skus()[0], previewCode, code)
-	if code != "" {
-		result.rejectAll(e, code)
+	s.checkPreview(e.skus()[0], previewCode, problem.Code)
+	if problem.Code != "" {
+		result.reject(problem, e.skus()...)
 		return result, preview, response
 	}
 	for _, rejection := range response.Rejected {
-		result.rejections[rejection.SKU] = rejection.Code
+		result.reject(api.Problem{Code: rejection.Code, Detail: rejection.Detail}, rejection.SKU)
 	}
 	// A retry reports the shortfall of the first attempt. A shipment reports none.
 	if !e.isRepeated && e.kind != pickupPaper {
@@ -349,69 +378,90 @@ func (s *shelfSimulation) previewAndRunBulkJob(e *paperEntry, r toolRequest) (re
 	return result, preview, response
 }
 
-// enterByImport imports a count or a delivery note, first as a dry run.
-func (s *shelfSimulation) enterByImport(e *paperEntry) toolResult {
-	headings, timeField := "sku,quantity", "happened_at"
-	parameters := map[string]string{"delivery": e.id}
-	if e.kind == countPaper {
-		headings, timeField = "sku,counted", "counted_at"
-		parameters = map[string]string{"existing": "count", "shipped": e.shipped, "recount_shipped": e.recountShipped}
-	}
-	if !e.isUndated && !e.usesTimeColumn {
-		// An invalid happened_at rejects the whole import, so the parameter has the time of the last valid row, if any.
-		at := e.rows[0].at
-		for _, row := range e.rows {
-			if !e.invalidRows[row.product.sku] {
-				at = row.at
-			}
-		}
-		parameters[timeField] = formatPaperTime(at)
-	}
-	withoutTimes, withTimes := headings+"\n", headings+","+timeField+"\n"
-	needsTimeColumn := false
-	for _, row := range e.rows {
-		at := formatPaperTime(row.at)
-		if e.isUndated || at == parameters[timeField] {
-			at = ""
-		}
-		if e.hasOnlyDates {
-			at = row.at.Format(time.DateOnly)
-			parameters["time_zone"] = paperZoneName
-		}
-		needsTimeColumn = needsTimeColumn || at != ""
-		withoutTimes += fmt.Sprintf("%s,%d\n", row.product.sku, row.units)
-		withTimes += fmt.Sprintf("%s,%d,%s\n", row.product.sku, row.units, at)
-	}
-	file := withoutTimes
-	switch {
-	case e.file == editedExport:
-		file = s.editExport(e)
-	case e.file != plainFile:
-		file = writeERPReport(e)
-	case needsTimeColumn:
-		file = withTimes
-	}
-	if e.tool.usesCLI {
-		return s.importByCommand(e, file, parameters)
-	}
-	return s.importByRoute(e, file, parameters)
+// stockFile is a file with the parameters of its import.
+type stockFile struct {
+	content    string
+	skus       []string // The SKU of each row.
+	parameters map[string]string
 }
 
-func (s *shelfSimulation) importByRoute(e *paperEntry, file string, parameters map[string]string) toolResult {
-	query := url.Values{}
-	for name, value := range parameters {
-		if value != "" {
-			query.Set(name, value)
+const erpHeadings = "Item number;Description;On hand;Committed\r\n"
+
+// writeNightlyFile returns the file of the ERP. The script that imports it changes only the store and the time.
+func writeNightlyFile(e *paperEntry) stockFile {
+	file := stockFile{content: erpHeadings, parameters: map[string]string{
+		"existing": "count", "missing": "zero", "shipped": "none", "allow": api.ObjectionCountCreatesSKU,
+		"prefix": e.rows[0].product.store.prefix, "counted_at": formatPaperTime(e.rows[0].at),
+	}}
+	for i, row := range e.rows {
+		if !row.isOmitted {
+			file.skus = append(file.skus, row.product.sku)
+			file.content += fmt.Sprintf("%s;Gr\xF6\xDFe %d;%d;%d\r\n", row.product.sku, i, row.units, row.reserved)
 		}
 	}
-	preview, _ := s.postStockFile(e, file, query.Encode()+"&dry_run=1")
-	rows, undoID := s.postStockFile(e, file, query.Encode())
+	return file
+}
+
+// writeStockFile returns a count, a listing or a delivery note as a file.
+func writeStockFile(e *paperEntry) stockFile {
+	headings, timeField := "sku,on_hand", "counted_at"
+	parameters := map[string]string{"allow": e.allow, "time_zone": paperZoneName}
+	switch {
+	case e.isNightly:
+		return writeNightlyFile(e)
+	case e.kind == countPaper:
+		headings = "sku,counted"
+		maps.Copy(parameters, map[string]string{"existing": "count", "shipped": e.ordersThatLeft, "recount_shipped": e.ordersThatLeft})
+	case e.kind == deliveryPaper:
+		headings, timeField = "sku,quantity", "happened_at"
+		maps.Copy(parameters, map[string]string{"delivery": e.id, "same_day": e.sameDay})
+	}
+	hasTimes := !e.isUndated && !e.hasNoTime
+	// An invalid parameter would reject the whole file.
+	needsColumn := func(row paperRow) bool { return e.isMistyped(row) || e.typedTime(row) != e.typedTime(e.rows[0]) }
+	hasColumn := hasTimes && (e.usesTimeColumn || slices.ContainsFunc(e.rows, needsColumn))
+	if hasColumn {
+		headings += "," + timeField
+	} else if hasTimes {
+		parameters[timeField] = e.typedTime(e.rows[0])
+	}
+	content := headings
+	for _, row := range e.rows {
+		content += fmt.Sprintf("\n%s,%d", row.product.sku, row.units)
+		if hasColumn {
+			content += "," + e.typedTime(row)
+		}
+	}
+	return stockFile{content + "\n", e.skus(), parameters}
+}
+
+// importFile imports a file. A dry run comes first, unless another entry may change the stock in between.
+func (s *shelfSimulation) importFile(e *paperEntry, file stockFile) toolResult {
+	maps.DeleteFunc(file.parameters, func(_, value string) bool { return value == "" })
+	if e.tool.usesCLI {
+		return s.importByCommand(file, !e.isConcurrent)
+	}
+	return s.importByRoute(file, !e.isConcurrent)
+}
+
+func (s *shelfSimulation) importByRoute(file stockFile, hasPreview bool) toolResult {
+	query := url.Values{}
+	for name, value := range file.parameters {
+		query.Set(name, value)
+	}
+	var preview []api.ImportResult
+	if hasPreview {
+		preview, _ = s.postStockFile(file, query.Encode()+"&dry_run=1")
+	}
+	rows, undoID := s.postStockFile(file, query.Encode())
+	if hasPreview {
+		s.checkPreview(file.skus[0], withoutDetails(preview), withoutDetails(rows))
+	}
 	result := newToolResult()
 	result.undoID = undoID
-	for i, row := range rows {
-		s.checkPreview(row.SKU, preview[i], row)
+	for _, row := range rows {
 		if row.Problem != nil {
-			result.rejections[row.SKU] = row.Problem.Code
+			result.reject(*row.Problem, row.SKU)
 			continue
 		}
 		result.predict(row.SKU, shelfLevels{"on_hand": row.After, "short": row.Shortfall})
@@ -422,10 +472,22 @@ func (s *shelfSimulation) importByRoute(e *paperEntry, file string, parameters m
 	return result
 }
 
-// postStockFile returns one result for each row. It keeps only the code of a problem, whose detail may show the time.
-func (s *shelfSimulation) postStockFile(e *paperEntry, file, query string) (rows []api.ImportResult, undoID string) {
+// withoutDetails returns results that have only the code of each problem, whose detail may show the time.
+func withoutDetails(rows []api.ImportResult) []api.ImportResult {
+	rows = slices.Clone(rows)
+	for i, row := range rows {
+		if row.Problem != nil {
+			rows[i].Problem = &api.Problem{Code: row.Problem.Code}
+		}
+	}
+	return rows
+}
+
+// postStockFile returns one result for each row, and for each SKU that the parameter missing sets to 0.
+func (s *shelfSimulation) postStockFile(file stockFile, query string) (rows []api.ImportResult, undoID string) {
 	path := "/v1/skus/import?" + query
-	request, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://"+s.cluster.addrs.Ops+path, strings.NewReader(file))
+	body := strings.NewReader(file.content)
+	request, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "http://"+s.cluster.addrs.Ops+path, body)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -434,48 +496,44 @@ func (s *shelfSimulation) postStockFile(e *paperEntry, file, query string) (rows
 	if err != nil {
 		s.t.Fatalf("POST %s: %v", path, err)
 	}
-	decoder := json.NewDecoder(bytes.NewReader(response.Body))
-	for _, sku := range e.skus() {
-		var row api.ImportResult
-		if response.Status != http.StatusOK {
-			row = api.ImportResult{SKU: sku, Problem: &api.Problem{Code: s.rejectionCode(path, response.Body)}}
-		} else if err := decoder.Decode(&row); err != nil || row.SKU != sku {
-			s.t.Fatalf("POST %s returned %s, want a result for each of %v", path, response.Body, e.skus())
+	if response.Status != http.StatusOK {
+		for _, sku := range file.skus {
+			rows = append(rows, api.ImportResult{SKU: sku, Problem: new(s.decodeProblem(path, response.Body))})
 		}
-		if row.Problem != nil {
-			s.tracef("    %s: %s", sku, row.Problem.Detail)
-			row.Problem = &api.Problem{Code: row.Problem.Code}
+		return rows, ""
+	}
+	for decoder := json.NewDecoder(bytes.NewReader(response.Body)); decoder.More() || len(rows) < len(file.skus); {
+		var row api.ImportResult
+		if err := decoder.Decode(&row); err != nil {
+			s.t.Fatalf("POST %s returned %s, want a result for each of %v", path, response.Body, file.skus)
 		}
 		rows = append(rows, row)
 	}
 	return rows, response.Header.Get(api.HeaderImportID)
 }
 
-func (s *shelfSimulation) importByCommand(e *paperEntry, file string, parameters map[string]string) toolResult {
-	path := filepath.Join(s.t.TempDir(), "stock.csv")
-	if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
-	args := []string{"sku", "import", path, "--yes"}
-	for name, value := range parameters {
-		if value != "" {
-			args = append(args, "--"+cli.FlagName(name), value)
-		}
+func (s *shelfSimulation) importByCommand(file stockFile, hasPreview bool) toolResult {
+	args := []string{"sku", "import", testfile.Write(s.t, "stock.csv", file.content), "--yes"}
+	for name, value := range file.parameters {
+		args = append(args, "--"+cli.FlagName(name), value)
 	}
 	var preview, summary api.ImportSummary
-	previewCode := s.runCommand(slices.Concat(args, []string{"--dry-run"}), &preview)
-	code := s.runCommand(args, &summary)
-	s.checkPreview(e.skus()[0], previewCode, code)
-	s.checkPreview(e.skus()[0], comparablePart(preview), comparablePart(summary))
+	var previewCode string
+	if hasPreview {
+		previewCode = s.runCommand(slices.Concat(args, []string{"--dry-run=true"}), &preview).Code
+	}
+	problem := s.runCommand(args, &summary)
+	if hasPreview {
+		s.checkPreview(file.skus[0], previewCode, problem.Code)
+		s.checkPreview(file.skus[0], comparablePart(preview), comparablePart(summary))
+	}
 	result := newToolResult()
 	result.undoID = summary.ID
-	if code != "" {
-		result.rejectAll(e, code)
-	}
+	result.reject(problem, file.skus...)
 	for _, reason := range summary.Reasons {
-		for i, sku := range e.skus() {
-			if listsLine(reason.Lines, i+2) { // The first line has the headings.
-				result.rejections[sku] = reason.Code
+		for i, sku := range file.skus {
+			if reason.Lines == "" || listsLine(reason.Lines, i+2) { // The first line has the headings. An omitted SKU has no line.
+				result.reject(api.Problem{Code: reason.Code, Detail: reason.Detail, Hint: reason.Hint}, sku)
 			}
 		}
 	}
@@ -502,7 +560,7 @@ func comparablePart(summary api.ImportSummary) api.ImportSummary {
 func listsLine(list string, line int) bool {
 	for span := range strings.SplitSeq(list, ", ") {
 		ends := strings.Split(span, "-")
-		first, _ := strconv.Atoi(ends[0]) // An invalid list includes no line, which fails the comparison with the twin.
+		first, _ := strconv.Atoi(ends[0]) // An invalid list includes no line, which fails the comparison with the shelf.
 		last, _ := strconv.Atoi(ends[len(ends)-1])
 		if first <= line && line <= last {
 			return true

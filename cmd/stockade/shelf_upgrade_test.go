@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net/http"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -30,7 +29,6 @@ import (
 	"stockade/router/api"
 	"stockade/shard"
 	"stockade/shard/cluster/clusterconfig"
-	"stockade/tests/harness/apitest"
 )
 
 // startShelfClusterOfPreviousFormat starts a node in its rollback window, with the clock of "stockade dev". That command
@@ -51,7 +49,7 @@ func startShelfClusterOfPreviousFormat(t *testing.T, activeShards int) (*shelfCl
 	args := clitest.WithFreePortFlags("--id", "a", "--data-dir", filepath.Join(t.TempDir(), "data"),
 		"--shards", "2", "--in-use", strconv.Itoa(activeShards))
 	running := startProgram(t, program, args...)
-	return &shelfCluster{runningCommand: running, t: t, levels: map[string]shelfLevels{}}, <-started
+	return &shelfCluster{runningCommand: running, t: t, levels: map[string]shelfLevels{}, isBeforeUpgrade: true}, <-started
 }
 
 func runNodeOfPreviousFormat(ctx context.Context, s settings.Values, log io.Writer, started chan<- *shard.Node) error {
@@ -97,13 +95,14 @@ func formClusterOfPreviousFormat(ctx context.Context, s settings.Values, self cl
 // finalizeUpgrade finalizes the upgrade between a resume and its retry, which must not end a later pause.
 func (s *shelfSimulation) finalizeUpgrade() {
 	const sku = "paused"
-	s.cluster.create(&shelfProduct{sku: sku, units: 10})
+	s.cluster.create(sku, 10)
 	resume := newSKURequest("resume", sku)
 	resume.key = "resume"
 	s.expectCode(sku, resume, "")
 	s.expectCode(sku, newSKURequest("pause", sku), "")
 
 	s.mustRun("cluster", "upgrade", "--yes")
+	s.cluster.isBeforeUpgrade = false
 
 	s.expectNoChange(sku, resume, "")
 	if !s.cluster.readSKU(sku).Paused {
@@ -131,8 +130,8 @@ func (s *shelfSimulation) storeAllocation(node *shard.Node, shift int) *shelfAll
 		source: s.shops[0].nextName("source"), partner: s.shops[0].nextName("partner"),
 		backAt: s.now.Add(time.Duration(shift)*shiftDuration - officeDuration),
 	}
-	s.cluster.create(&shelfProduct{sku: a.source, units: unitsBeforeAllocation})
-	s.cluster.create(&shelfProduct{sku: a.partner})
+	s.cluster.create(a.source, unitsBeforeAllocation)
+	s.cluster.create(a.partner, 0)
 	anchorOf := func(sku string) allocator.ShardID {
 		return allocator.AnchorShard(allocator.SKU(sku), node.Cluster().AnchorShards())
 	}
@@ -147,17 +146,14 @@ func (s *shelfSimulation) storeAllocation(node *shard.Node, shift int) *shelfAll
 	node.Dispatcher().ProposeAndWait(s.t.Context(), anchorOf(a.source), move.AppendTo(nil)) // checkAllocation reports a failure.
 	s.cluster.readLevels(a.source, a.partner)
 
-	var order api.Reservation
-	cart := api.ReserveRequest{SKU: a.partner, Quantity: soldAllocatedUnits}
-	apitest.MustCall(s.t, http.StatusCreated, http.MethodPost, s.cluster.addrs.HTTP, "/v1/reservations", a.partner, cart).Decode(s.t, &order)
-	apitest.MustCall(s.t, http.StatusOK, http.MethodPost, s.cluster.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
+	s.cluster.sell(a.partner, []api.Line{{SKU: a.partner, Quantity: soldAllocatedUnits}})
 	s.checkAllocation(a)
 	return a
 }
 
-// checkAllocation compares the stock of both SKUs with their shelves.
-func (s *shelfSimulation) checkAllocation(a *shelfAllocation) {
-	hasEnded := s.now.After(a.backAt)
+// checkAllocation compares the stock of both SKUs with their shelves, and reports whether the allocation has ended.
+func (s *shelfSimulation) checkAllocation(a *shelfAllocation) (hasEnded bool) {
+	hasEnded = s.now.After(a.backAt)
 	var atPartner int64 = allocatedUnits
 	if hasEnded {
 		atPartner = soldAllocatedUnits
@@ -173,4 +169,5 @@ func (s *shelfSimulation) checkAllocation(a *shelfAllocation) {
 	s.cluster.readLevels(a.source, a.partner)
 	s.checkLevels(a.source, "the shelf", shelfLevels{"on_hand": unitsBeforeAllocation - atPartner, "committed": 0})
 	s.checkLevels(a.partner, "the shelf", shelfLevels{"on_hand": atPartner, "committed": soldAllocatedUnits})
+	return hasEnded
 }
