@@ -76,8 +76,6 @@ export function countShipments(onChange) {
 
     reset() {
       question = undefined;
-      element.replaceChildren();
-      stillHere.control.checked = false;
       element.hidden = true;
     },
   };

@@ -56,7 +56,7 @@ export function importer(/** @type {() => void} */ done) {
   const back = el('button', {type: 'button', hidden: true, onclick: () => undoImport(applied.id, `Imported ${file.name}.`)}, 'Undo import');
   const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy));
   const shipments = countShipments(() => look());
-  const arrival = movementTimeQuestion('When did the units arrive?', () => look());
+  const arrival = movementTimeQuestion('When did the units arrive?', () => look(), 'Leave this empty if that was just now, or if the file has a column “Happened at”.');
   const coverage = countCoverage(() => look());
   const objections = objectionList();
   const form = el('form', {onchange: (event) => change(event), onsubmit: (event) => event.preventDefault()}, meaning, arrival.element, coverage.element, shipments.element, objections.element, opening, el('p.fate', {}, fate), el('p.actions', {}, go, back, close));
@@ -110,7 +110,9 @@ export function importer(/** @type {() => void} */ done) {
     const answer = arrivalAnswer();
     if (typeof answer === 'string') return answer;
     const onDayOfCount = s?.reasons.find(isOnDayOfCount);
-    return onDayOfCount ? arrival.askSameDay(onDayOfCount.detail) : '';
+    if (onDayOfCount) return arrival.askSameDay(onDayOfCount.detail);
+    if (s && !answer.same_day) arrival.forgetSameDay();
+    return '';
   };
 
   // showObjections lists the objections to rows, apart from those that have their own question.
@@ -162,7 +164,7 @@ export function importer(/** @type {() => void} */ done) {
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
     const doubts = read.questions.hasUnanswered();
     const arrivalQuestion = askAboutArrival(s);
-    const unanswered = [shipments.update(s, !counted.hidden), askAboutQuantities(s), coverage.update(s), arrivalQuestion].find(Boolean);
+    const unanswered = [coverage.update(s), shipments.update(s, !counted.hidden), askAboutQuantities(s), arrivalQuestion].find(Boolean);
     showObjections(s, Boolean(arrivalQuestion));
     text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : ''));
     if (!unanswered && !lacks && !doubts && s?.reasons.some(isExistingSKU)) fate.append(` Some SKUs already exist. ${MEANING_ADVICE} to import them too.`);

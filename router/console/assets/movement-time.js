@@ -17,8 +17,9 @@ const RECENT_COUNT_MS = 7 * 24 * 3_600_000; // The server objects to an undated 
  * without a preselected answer.
  * @param {string} question asks when the movement happened.
  * @param {() => void} [onChange] is called when the user has changed the answer.
+ * @param {string} [hint] explains the fields while they are optional.
  */
-export function movementTimeQuestion(question, onChange) {
+export function movementTimeQuestion(question, onChange, hint = 'Leave this empty if that was just now.') {
   let latestCheck = 0;
   let countedAt = 0;
   /** @type {string | undefined} */
@@ -63,7 +64,7 @@ export function movementTimeQuestion(question, onChange) {
 
   // setReason requires an answer, and says why. An empty reason makes the fields optional.
   function setReason(/** @type {string} */ reason) {
-    text(note, reason || 'Leave this empty if that was just now.');
+    text(note, reason || hint);
     justNow.hidden = !reason;
     earlier.hidden = !reason;
     justNow.control.checked &&= Boolean(reason);
