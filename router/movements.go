@@ -49,7 +49,7 @@ func (r *Router) RecordMovement(ctx context.Context, m *Movement) (SKUChangeResu
 	switch {
 	case outcome.Err != nil:
 	case m.mayCauseShortfall():
-		outcome.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(m.SKU), outcome.internalPolicyVersion)
+		r.awaitShortfall(ctx, &outcome)
 	case m.addsUnits():
 		waitForReusedReadsToExpire(ctx)
 	}
@@ -66,11 +66,18 @@ func (r *Router) RecordMovements(ctx context.Context, movements []Movement) []Mo
 		}
 	}
 	_ = InParallel(len(short), len(short), func(i int) error {
-		short[i].Effect = r.awaitPolicyVersion(ctx, allocator.SKU(short[i].SKU), short[i].internalPolicyVersion)
+		r.awaitShortfall(ctx, short[i])
 		return nil
 	})
 	waitForReusedReadsToExpire(ctx)
 	return outcomes
+}
+
+// awaitShortfall waits until all shards know about the shortfall that a movement may have caused.
+func (r *Router) awaitShortfall(ctx context.Context, o *MovementOutcome) {
+	effect := r.awaitPolicyVersion(ctx, allocator.SKU(o.SKU), o.internalPolicyVersion)
+	effect.Warning = o.Warning
+	o.Effect = effect
 }
 
 // applyMovements applies movements concurrently, and returns their outcomes in the same order.

@@ -74,6 +74,9 @@ func (m oppositeMovement) send(ctx context.Context, r *router.Router, sku string
 		result, err = r.UndoMovement(ctx, sku, m.key, &request, undo)
 	}
 	effects.sentRevert = effects.sentRevert || !result.Replayed && !isRejection(err)
+	if result.Shortfall > 0 && m.isIncludedInStock(ctx, r, sku) { // The shortfall has another cause.
+		result.Shortfall = 0
+	}
 	effects.recordStockChange(&result, request.Delta)
 	switch {
 	case hasCode(err, allocator.CodePreconditionFailed):
@@ -82,6 +85,15 @@ func (m oppositeMovement) send(ctx context.Context, r *router.Router, sku string
 		return outcomePurgedError("an earlier undo", sku, inventoryCountAdvice)
 	}
 	return err
+}
+
+// isIncludedInStock reports whether the undo leaves the stock on hand as it is. It returns false if the SKU cannot be read.
+func (m oppositeMovement) isIncludedInStock(ctx context.Context, r *router.Router, sku string) bool {
+	if !m.isDated {
+		return false
+	}
+	anchor, err := r.ReadAtAnchor(ctx, sku)
+	return err == nil && r.AnchorState(&anchor).Includes(m.originalAt, m.originalDelta > 0)
 }
 
 // addTo adds to a reversal what send would do, and returns the rejection that send would return.

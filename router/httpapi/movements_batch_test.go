@@ -132,6 +132,29 @@ func TestOnlyADatedMoveCausesAShortfall(t *testing.T) {
 	}
 }
 
+func TestIncludedRemovalHasAWarning(t *testing.T) {
+	h := newHarness(t)
+	at := `"happened_at":"` + h.moment() + `"}`
+	h.countMugs(10, h.moment())
+	for route, body := range map[string]string{
+		"mug/adjust": `{"delta":-1,"reason":"lost","allow_negative":true,` + at, "demo/move": `{"to_sku":"mug","quantity":1,` + at,
+	} {
+		var sku api.SKU
+		h.do("POST", "/v1/skus/"+route, body, newKey()).wantStatus(http.StatusOK).decode(&sku)
+		h.wantWarning(route, sku.Warning, "already includes this movement")
+	}
+}
+
+func TestUndoOfAnIncludedDeliveryCausesNoShortfall(t *testing.T) {
+	h := newHarness(t)
+	delivery := h.importForUndo(asDelivery+"&happened_at="+h.moment(), "sku,qty\nmug,7\n")
+	h.countMugs(8, h.moment())
+	h.do("POST", "/v1/skus/mug/adjust", `{"delta":-9,"reason":"lost","allow_negative":true}`, newKey()).wantStatus(http.StatusOK)
+	if result := h.postBulk("/undo", `{"id":"`+delivery.ID+`"}`); result.Changed != 1 || result.Shortfall != 0 {
+		t.Errorf("the undo returned %+v, want one changed SKU and no shortfall", result)
+	}
+}
+
 // deliveryPaths enter the delivery of 5 mugs that has the given number.
 var deliveryPaths = map[string]func(h *harness, number string){
 	"import": func(h *harness, number string) {

@@ -100,7 +100,7 @@ func showOmitted(w io.Writer, s *api.ImportSummary, im *imports.Import) {
 	case im.ZeroesMissing:
 		fmt.Fprintf(w, "The file omits %s. These numbers include a count of 0 for each, unless it was rejected or holds a temporary allocation.\n", wording.Count(*s.Omitted, "SKU"))
 	default:
-		fmt.Fprintf(w, "The file omits %s, whose stock is unchanged. If it lists everything that is in stock, pass --missing zero.\n",
+		fmt.Fprintf(w, "The file omits %s, whose stock is unchanged. If it lists everything that is in stock, pass --missing zero. If it covers one store, add --prefix.\n",
 			wording.Count(*s.Omitted, "SKU"))
 	}
 }
