@@ -135,9 +135,6 @@ const (
 	// ImportWarningIncludedInCount means that a restock leaves the stock on hand unchanged, because a later count or the
 	// initial stock has already included its units.
 	ImportWarningIncludedInCount = "included-in-count"
-	// ImportWarningPolicyNotApplied means that a row of an export differs from a policy that was updated after the export.
-	// The import does not update policies, so the SKU keeps its own.
-	ImportWarningPolicyNotApplied = "policy-not-applied"
 	// ImportWarningShippedIgnored means that the parameter shipped does not apply to a SKU with committed units, because
 	// the SKU has reported shipments.
 	ImportWarningShippedIgnored = "shipped-ignored"

@@ -11,7 +11,7 @@ type Objection struct {
 	Count int `json:"count,omitzero"`
 	// SKUs lists the first 10 of those SKUs.
 	SKUs []string `json:"skus,omitempty"`
-	// Hint names the parameter that answers the objection, if "allow" cannot override it.
+	// Hint names the parameter that answers the objection. For [ObjectionMayBeCounted], "allow" then cannot override it.
 	Hint *Hint `json:"hint,omitempty"`
 }
 
@@ -39,8 +39,10 @@ const (
 	ObjectionEmptiesCatalog = "empties-catalog"
 	// ObjectionSimilarSKU means that an imported new SKU differs from an existing one only in case or in leading zeros.
 	ObjectionSimilarSKU = "similar-sku"
-	// ObjectionChangedSinceExport means that a row of an export would change a policy that was updated after the export.
+	// ObjectionChangedSinceExport means that a row of an export edits a field that has got another value since the export.
 	ObjectionChangedSinceExport = "changed-since-export"
+	// ObjectionEmptiedStart means that an emptied cell of an export removes a start or a draw for which buyers are waiting.
+	ObjectionEmptiedStart = "emptied-start"
 	// ObjectionAllSKUs means that an API token loses its SKU prefix.
 	ObjectionAllSKUs = "all-skus"
 )
@@ -63,6 +65,7 @@ func ObjectionCodes() []string {
 		ObjectionEmptiesCatalog,
 		ObjectionSimilarSKU,
 		ObjectionChangedSinceExport,
+		ObjectionEmptiedStart,
 		ObjectionAllSKUs,
 	}
 }

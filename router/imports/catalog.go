@@ -3,6 +3,7 @@ package imports
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -22,9 +23,10 @@ import (
 
 // unnamedSKUs describes the existing SKUs that no row of the file names.
 type unnamedSKUs struct {
-	bySpelling map[string]string // Those that resemble a new SKU, by the result of foldSKU.
-	omitted    []string          // Those that a complete count would have named, unless they are newer.
-	hasPrefix  bool              // One of them starts with the parameter prefix.
+	isAmbiguous map[string]bool   // The keys of bySpelling that several SKUs have.
+	bySpelling  map[string]string // Those that resemble a new SKU, by the result of foldSKU.
+	omitted     []string          // Those that a complete count would have named, unless they are newer.
+	hasPrefix   bool              // One of them starts with the parameter prefix.
 }
 
 // compareWithCatalog returns the existing SKUs that resemble new ones, by the result of foldSKU. It also adds the rows for the
@@ -61,6 +63,37 @@ func (im *Import) compareWithCatalog(ctx context.Context, existing map[string]*c
 	return unnamed.bySpelling, im.addRowsForMissingSKUs(ctx, unnamed.omitted)
 }
 
+// useSimilarSKUs gives each row with an unknown SKU the name of the existing SKU that it resembles, and adds that SKU to existing.
+// It leaves a row as it is if several SKUs or several rows have that spelling.
+func (im *Import) useSimilarSKUs(ctx context.Context, existing map[string]*currentSKU) error {
+	hasSimilarRow := im.RowsWithSimilarSKUs()
+	isNewSpelling := make(map[string]bool)
+	for i, row := range im.File.Rows {
+		if existing[row.SKU] == nil && !hasSimilarRow[i] {
+			isNewSpelling[foldSKU(row.SKU)] = true
+		}
+	}
+	if len(isNewSpelling) == 0 {
+		return nil
+	}
+	unnamed, err := im.readUnnamedSKUs(ctx, isNewSpelling)
+	if err != nil {
+		return err
+	}
+	var skus []string
+	for _, row := range im.File.Rows {
+		if spelling := foldSKU(row.SKU); unnamed.bySpelling[spelling] != "" && !unnamed.isAmbiguous[spelling] {
+			row.SKU = unnamed.bySpelling[spelling]
+			skus = append(skus, row.SKU)
+		}
+	}
+	return router.Retry(ctx, func() error {
+		found, err := im.readExistingSKUs(ctx, skus)
+		maps.Copy(existing, found)
+		return err
+	})
+}
+
 // countOmittedSKUs returns the number of SKUs that a count omits, or nil if the shards cannot count them. The shards return
 // no SKU, so a short file costs little in a large catalog. named contains the existing SKUs of the file.
 func (im *Import) countOmittedSKUs(ctx context.Context, named map[string]*currentSKU) *int {
@@ -93,7 +126,7 @@ func (im *Import) readUnnamedSKUs(ctx context.Context, isNewSpelling map[string]
 		selection.Spellings = shardrpc.NewSpellingSet(isNewSpelling)
 	}
 	err = router.Retry(ctx, func() error {
-		unnamed = unnamedSKUs{bySpelling: make(map[string]string)}
+		unnamed = unnamedSKUs{bySpelling: make(map[string]string), isAmbiguous: make(map[string]bool)}
 		return im.Router.ForEachSKUPage(ctx, selection, func(page []allocator.SKUSummary) error {
 			for i := range page {
 				sku := string(page[i].SKU)
@@ -101,6 +134,7 @@ func (im *Import) readUnnamedSKUs(ctx context.Context, isNewSpelling map[string]
 					continue
 				}
 				if len(isNewSpelling) > 0 && isNewSpelling[foldSKU(sku)] {
+					unnamed.isAmbiguous[foldSKU(sku)] = unnamed.bySpelling[foldSKU(sku)] != ""
 					unnamed.bySpelling[foldSKU(sku)] = sku
 				}
 				unnamed.hasPrefix = unnamed.hasPrefix || strings.HasPrefix(sku, im.CountedPrefix)

@@ -15,6 +15,7 @@ import (
 	"stockade/router/api"
 	"stockade/router/httpapi/xlsx"
 	"stockade/router/policy"
+	"stockade/router/stockfile"
 )
 
 // releasedHeadings fixes the order of an export's columns, because programs may read them by position. An import
@@ -25,8 +26,8 @@ var releasedHeadings = strings.Fields(`
 	components metadata expected_at limit_group max_hold_seconds name exported_at tracked exported_available
 	exported_on_hand draw_seconds`)
 
-// ExportColumns lists the columns of an export: the released ones, and then any newer policy fields. An import can
-// read all of them.
+// ExportColumns lists the columns of an export: the released ones, any newer policy fields, and exported_policy. An
+// import can read all of them.
 var ExportColumns = func() (columns []xlsx.Column) {
 	const timeWidth = 29
 	textWidths := map[string]int{"sku": 24, "components": 24, "metadata": 40, "name": 40, "exported_at": timeWidth, "tracked": 0}
@@ -41,9 +42,11 @@ var ExportColumns = func() (columns []xlsx.Column) {
 			textWidths[f.Name] = 0
 		}
 	}
-	for _, heading := range headings {
+	textWidths[stockfile.ExportedPolicyField] = 0
+	for _, heading := range append(headings, stockfile.ExportedPolicyField) {
 		width, isText := textWidths[heading]
-		columns = append(columns, xlsx.Column{Heading: heading, Width: width, IsText: isText})
+		isMuted := strings.HasPrefix(heading, "exported_") || slices.Contains([]string{"available", "booked", "tracked"}, heading)
+		columns = append(columns, xlsx.Column{Heading: heading, Width: width, IsText: isText, IsMuted: isMuted})
 	}
 	return columns
 }()
@@ -102,6 +105,10 @@ func ExportValues(s *api.SKU, exportedAt api.Time, zone *time.Location) []any {
 		"exported_at": exportedAt, "exported_available": inStock, "exported_on_hand": s.OnHand,
 	}
 	settings := api.PatchSKURequest{SafetyStock: s.SafetyStock, PolicyRequest: api.PolicyRequest(s.Policy)}
+	settings.Components = s.Components
+	settings.Metadata = s.Metadata
+	settings.Tracked = s.Tracked
+	values[stockfile.ExportedPolicyField] = stockfile.FormatExportedPolicy(s.SKU, &settings)
 	for _, f := range policy.Fields {
 		values[f.Name] = f.In(&settings).Interface()
 	}

@@ -17,10 +17,10 @@ import (
 
 // change returns the planner's form of a step. The previews of its count and its shipment must have run.
 func (im *Import) change(row *stockfile.Row, s *step, similarSKUs map[string]string) *plan.Change {
-	source := &plan.Row{IsCount: im.RecordsInventoryCounts, ExportedAt: row.ExportedAt, Zone: im.timeZone}
-	source.IsExportTimeUnknown = row.ExportedAt == stockfile.UnknownExportTime
-	_, hasBackorderLimit := row.Policy["backorder_limit"]
-	source.SetsBackorderLimit = hasBackorderLimit && im.UpdatesPolicies
+	source := &plan.Row{
+		IsCount: im.RecordsInventoryCounts, Zone: im.timeZone, MayUseSimilarSKU: !im.UsesSimilarSKUs,
+		Conflicts: s.conflicts, EmptiesSchedule: s.emptiesSchedule(row), SetsBackorderLimit: im.setsBackorderLimit(row, s),
+	}
 	if row.IsAdded() {
 		source.Zeros = &im.zeros
 	}
@@ -91,7 +91,7 @@ func (im *Import) checkPlan(row *stockfile.Row, s *step, p *plan.Plan) error {
 		return router.PlanError(p)
 	}
 	im.describePlan(row, s, p)
-	return cmp.Or(im.checkIgnoredPolicy(s, row, p.Change.Row), im.checkPlannedRow(row, &s.ImportResult), router.PlanError(p))
+	return cmp.Or(im.checkIgnoredPolicy(s, row), im.checkPlannedRow(row, &s.ImportResult), router.PlanError(p))
 }
 
 // describePlan sets the planned result of a step.
@@ -103,7 +103,7 @@ func (im *Import) describePlan(row *stockfile.Row, s *step, p *plan.Plan) {
 	s.WaitlistEntries = p.WaitlistGettingUnits
 	s.OldWaitlistEntries = p.WaitlistAheadOfStart
 	s.SideEffects = p.SideEffects()
-	isExported := row.ExportedAt != 0 || row.ExportedOnHand != nil // An export has the starts of sales that have really opened.
+	isExported := row.ExportedAt != "" || row.ExportedOnHand != nil // An export has the starts of sales that have really opened.
 	if p.Opening != plan.AdmitsNobody && (s.current != nil || !isExported) {
 		var summary plan.Summary
 		summary.Add(p)

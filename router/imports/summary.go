@@ -37,6 +37,9 @@ func (im *Import) PlanHash() string {
 		if im.RecordsInventoryCounts && row.Reserved > 0 {
 			fmt.Fprintln(digest, "reserved", row.Reserved)
 		}
+		if im.steps[i].editedFields != nil { // An override covers only the conflicts that the preview had.
+			fmt.Fprintf(digest, "%q %q\n", im.steps[i].editedFields, im.steps[i].conflicts)
+		}
 		if happenedAt := im.deliveryOf(row).HappenedAt; happenedAt != 0 {
 			fmt.Fprintln(digest, happenedAt)
 		}
@@ -143,7 +146,7 @@ func (im *Import) summarizeOutcomes(s *api.ImportSummary, resultOf ResultFunc) (
 		if im.File.Rows[i].IsAdded() {
 			reason += " omitted"
 		}
-		detail := detailWithAllErrors(r.Problem)
+		detail := DetailWithAllErrors(r.Problem)
 		matchesFile := im.ExistsAsImported(i, &r)
 		if matchesFile {
 			reason += " matches file"
@@ -288,8 +291,8 @@ func (im *Import) findSimilarSKUs() []string {
 	return pairs
 }
 
-// detailWithAllErrors returns the detail of a row's problem. If the row has several errors, the text lists them all.
-func detailWithAllErrors(p *api.Problem) string {
+// DetailWithAllErrors returns the detail of a row's problem. If the row has several errors, the text lists them all.
+func DetailWithAllErrors(p *api.Problem) string {
 	if p.Code != problems.InvalidRequest || len(p.Errors) == 0 {
 		return p.Detail
 	}

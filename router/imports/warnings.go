@@ -139,7 +139,7 @@ func (im *Import) summarizeWarnings(s *api.ImportSummary, resultOf ResultFunc) {
 var codesThatListSKUs = []string{
 	api.ImportWarningUntracked, api.ImportWarningStillTracked, api.ImportWarningQuantityNotApplied,
 	api.ImportWarningPossiblyAlteredSKU, api.ImportWarningRowsDiffer,
-	api.ImportWarningIncludedInCount, api.ImportWarningShippedIgnored, api.ImportWarningPolicyNotApplied,
+	api.ImportWarningIncludedInCount, api.ImportWarningShippedIgnored,
 }
 
 // formatAffectedSKUs returns the number of SKUs and the first names, such as `2 SKUs ("cap", "mug")`.

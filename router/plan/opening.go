@@ -35,6 +35,7 @@ func (p *Plan) checkSale(facts Facts) {
 	}
 	p.Opening = openingOf(p.Before, p.After, p.now)
 	p.objectToPastStart()
+	p.objectToEmptiedStart()
 	p.objectToOldWaitlist()
 	if p.Opening == InterruptedDraw {
 		p.objectToInterruptedDraw(p.Before)

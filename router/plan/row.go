@@ -2,11 +2,12 @@ package plan
 
 import (
 	"cmp"
+	"fmt"
+	"strings"
 	"time"
 
 	"stockade/internal/wording"
 	"stockade/router/api"
-	"stockade/router/policy"
 	"stockade/router/warnings"
 )
 
@@ -16,15 +17,20 @@ type Row struct {
 	// SimilarSKU is an existing SKU that the file does not name, and that differs from the row's only in case or in leading
 	// zeros. It is empty if there is none.
 	SimilarSKU string
-	ExportedAt api.Time       // It is zero unless the row is from an export.
-	Zone       *time.Location // The time zone of the file.
-	// IsExportTimeUnknown reports that the row's time is unreadable. ExportedAt then precedes every update.
-	IsExportTimeUnknown bool
+	// MayUseSimilarSKU reports that the user has not yet asked to apply such rows to the existing SKUs.
+	MayUseSimilarSKU bool
+	Zone             *time.Location // The time zone of the file.
+	Conflicts        []Conflict
+	// EmptiesSchedule reports that the row removes a start or a draw, because someone has emptied its cell in an export.
+	EmptiesSchedule bool
 	// SetsBackorderLimit reports that the import applies the row's backorder limit, even if the SKU already has that limit.
 	SetsBackorderLimit bool
 	// Zeros is nil unless the import has added the row for a SKU that its count omits.
 	Zeros *Zeros
 }
+
+// Conflict describes a field that an edited export and somebody else have changed to different values.
+type Conflict struct{ Field, Exported, Current, Edited string }
 
 // Zeros describes the SKUs that a count covers, as far as they have available units.
 type Zeros struct {
@@ -35,19 +41,15 @@ type Zeros struct {
 // maxUnquestionedZeros is the number of SKUs that may sell out between two counts of any catalog.
 const maxUnquestionedZeros = 100
 
-// IsOutdated reports whether a SKU was updated after its row was exported. A difference between the two may then be that
-// update, instead of an edit of the row.
-func (r *Row) IsOutdated(sku *State) bool { return r.ExportedAt != 0 && sku.UpdatedAt > r.ExportedAt }
-
-// maxQuotedPatchBytes limits the part of a policy change that an objection quotes, because metadata can be large.
-const maxQuotedPatchBytes = 200
-
-// objectToRow objects to a row that probably means an existing SKU, comes from an incomplete count, or could revert a later update.
+// objectToRow objects to a row that probably means an existing SKU, comes from an incomplete count, or would overwrite a later change.
 func (p *Plan) objectToRow(row *Row) {
 	sku := p.Change.SKU
 	if p.Before == nil && row.SimilarSKU != "" {
 		p.Object(api.ObjectionSimilarSKU, "The new SKU %s differs from the existing SKU %s only in case or in leading zeros, "+
 			"and would put a second stock on sale. Spell it like the existing SKU.", sku, row.SimilarSKU)
+		if row.MayUseSimilarSKU && p.HasObjection(api.ObjectionSimilarSKU) {
+			p.Objections[len(p.Objections)-1].Hint = api.NewHint("similar", "existing")
+		}
 	}
 	if p.Before == nil && row.IsCount {
 		p.Object(api.ObjectionCountCreatesSKU, "SKU %s does not exist, so the count would create it and put its units on sale. "+
@@ -58,14 +60,29 @@ func (p *Plan) objectToRow(row *Row) {
 			"If it is incomplete, import the whole file. If it covers only one store, give that store's prefix.",
 			wording.Thousands(z.Omitted), wording.Thousands(z.Stocked))
 	}
-	if p.Before != nil && p.Change.Policy != nil && row.IsOutdated(p.Before) {
-		order := "after its row was exported"
-		if row.IsExportTimeUnknown {
-			order = "possibly after its row was exported (exported_at is unreadable)"
+	if len(row.Conflicts) > 0 {
+		var fields []string
+		for _, c := range row.Conflicts {
+			fields = append(fields, fmt.Sprintf("%s was %s, is now %s, and is %s in the file", c.Field, c.Exported, c.Current, c.Edited))
 		}
-		p.Object(api.ObjectionChangedSinceExport, "SKU %s was updated at %s, %s, and the row could "+
-			"revert that update with %.*s. Delete the row if you have not edited it. Otherwise, export the SKU again.",
-			sku, p.formatTime(p.Before.UpdatedAt), order, maxQuotedPatchBytes, policy.Diff(&p.Before.Settings, p.Change.Policy))
+		p.Object(api.ObjectionChangedSinceExport, "SKU %s has changed since the export: %s. "+
+			"To keep a current value, enter it in the file.", sku, strings.Join(fields, "; "))
+	}
+}
+
+// objectToEmptiedStart objects if an emptied cell admits waiting buyers. A cell is easily cleared by accident.
+func (p *Plan) objectToEmptiedStart() {
+	if row := p.Change.Row; row == nil || !row.EmptiesSchedule {
+		return
+	}
+	switch p.Opening {
+	case OpensEarly:
+		p.Object(api.ObjectionEmptiedStart, "The start or the draw of SKU %s was emptied in the file, so its waiting buyers "+
+			"would be admitted at once. To keep the schedule, restore the cell.", p.Change.SKU)
+	case RemovesDraw:
+		p.Object(api.ObjectionEmptiedStart, "The draw of SKU %s was emptied in the file, so the fastest buyers would win at %s. "+
+			"To keep the draw, restore the cell.", p.Change.SKU, p.formatTime(p.After.Settings.SaleStartsAt))
+	default:
 	}
 }
 

@@ -19,8 +19,6 @@ const (
 	maxNumberLength = 15
 	// maxSum is the magnitude at which sums stop growing, so that they cannot overflow.
 	maxSum = 1 << 61
-	// UnknownExportTime is earlier than every change of a SKU, so any difference may come from a later change.
-	UnknownExportTime api.Time = 1
 )
 
 // convertRows resolves the remaining import parameters, and converts the stored cells to the fields of the rows. It
@@ -42,6 +40,7 @@ func (t *table) convertRows() error {
 	if err := t.checkMappingAgainstCells(); err != nil {
 		return err
 	}
+	t.askForCountColumn()
 	t.formatByParameter = make(map[string]string)
 	t.resolveNotation(decimalNotation, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field].isNumeric() }))
 	t.resolveNotation(dateNotation, filter(t.columns, func(c *column) bool { return fieldKinds[c.Field] == kindTime }))
@@ -65,8 +64,13 @@ func (t *table) convertRows() error {
 	t.findDoubts()
 	err := t.mergeRows()
 	t.resolveTracking()
+	var scratch []byte
 	for _, r := range t.Rows {
-		r.addNameToMetadata()
+		if r.Exported != nil && r.Errors == nil {
+			scratch = t.findEdits(r, scratch)
+		} else {
+			r.addNameToMetadata()
+		}
 		if r.InitialOrRestockUnits == nil && r.SetsTracked(false) { // An untracked SKU needs no quantity.
 			r.InitialOrRestockUnits = new(int64(0))
 		}
@@ -132,7 +136,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 				r.location = cell
 			}
 		case c.Field == "name":
-			r.Name = abbreviate(removeInvisible(cell), maxNameBytes)
+			r.Name = cleanName(cell)
 		case c.Field == "metadata":
 			r.metadata = value.(jsontext.Value).String()
 		case c.Field == "counted_at":
@@ -143,9 +147,9 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		case c.Field == "happened_at":
 			problem = t.setArrival(r, value.(string), cell)
 		case c.Field == "exported_at":
-			if r.ExportedAt.UnmarshalText([]byte(cell)) != nil { // A spreadsheet has reformatted the time.
-				r.ExportedAt = UnknownExportTime
-			}
+			r.ExportedAt = cell
+		case c.Field == ExportedPolicyField:
+			r.Exported = &ExportedPolicy{cell: cell}
 		case c.Field == "exported_available" || c.Field == "exported_on_hand":
 			if exported, problem := t.parseInteger(cell); problem == nil {
 				number, _ = strconv.ParseInt(exported, 10, 64)
@@ -307,9 +311,12 @@ func addOptional(a, b *int64) *int64 {
 	return new(max(-maxSum, min(*a+*b, maxSum)))
 }
 
+// cleanName returns a product name as an import stores it.
+func cleanName(text string) string { return abbreviate(removeInvisible(text), maxNameBytes) }
+
 // addNameToMetadata stores the row's product name in its metadata.
 func (r *Row) addNameToMetadata() {
-	if r.Name != "" && r.Name != abbreviate(removeInvisible(api.NameIn([]byte(r.metadata))), maxNameBytes) {
+	if r.Name != "" && r.Name != cleanName(api.NameIn([]byte(r.metadata))) {
 		r.metadata = metadataWithName(r.metadata, r.Name)
 	}
 }

@@ -31,11 +31,12 @@ func (k fieldKind) isNumeric() bool {
 //   - untracked: a yes/no column in which yes marks the items that never sell out
 //   - exported_available: the value of the column "available" before anyone edited an export
 //   - exported_on_hand: the same for the column "on_hand"
+//   - exported_policy: the same for the SKU, its name and its policy, as JSON
 var fieldsByKind = map[fieldKind][]string{
 	kindQuantity:            {"on_hand", "available", "stock", "counted", "was"},
 	kindDeduction:           {"reserved", "unsellable"},
 	kindNumber:              {"booked"},
-	kindText:                {"sku", "name", "exported_at", "exported_available", "exported_on_hand"},
+	kindText:                {"sku", "name", "exported_at", "exported_available", "exported_on_hand", ExportedPolicyField},
 	kindLocationOrCondition: {"place", "condition"},
 	kindBoolean:             {"tracked", "untracked"},
 	kindTime:                {"counted_at", "happened_at"},

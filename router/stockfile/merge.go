@@ -200,7 +200,8 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	if r.Counted != nil || other.Counted != nil { // A location that was not counted keeps its previous quantity.
 		r.Counted = addOptional(cmp.Or(r.Counted, r.previousOnHand), cmp.Or(other.Counted, other.previousOnHand))
 	}
-	r.ExportedAt = min(cmp.Or(r.ExportedAt, other.ExportedAt), cmp.Or(other.ExportedAt, r.ExportedAt))
+	r.ExportedAt = cmp.Or(r.ExportedAt, other.ExportedAt)
+	r.Exported = cmp.Or(r.Exported, other.Exported)
 	r.Reserved = min(r.Reserved+other.Reserved, maxSum)
 	r.addUnitsOf(other)
 	if keepFirst { // Only the row with the quantity counts, and its own reserved units are already subtracted.

@@ -43,8 +43,11 @@ type Row struct {
 	// SkipReason says why the row is not imported, such as "a total of other rows". It is empty for other rows.
 	SkipReason string
 
-	// ExportedAt is the time at which the row was exported, or zero if it is not from an export.
-	ExportedAt api.Time
+	// ExportedAt is the cell exported_at, which marks the row as part of an export. It is empty for other rows.
+	ExportedAt string
+
+	// Exported describes the edits of the policy and the name. It is nil unless the row has the cell exported_policy.
+	Exported *ExportedPolicy
 
 	// ExportedOnHand is the stock on hand at the time of the export, or nil if it is unknown.
 	ExportedOnHand *int64
@@ -131,17 +134,7 @@ func (r *Row) AppendPatchMembers(b []byte) []byte {
 	slices.Sort(names)
 	b = slices.Grow(b, typicalMemberBytes*len(names)+len(r.metadata))
 	for _, name := range names {
-		b = append(b, `,"`+name+`":`...)
-		switch value := r.Policy[name].(type) {
-		case string:
-			b, _ = jsontext.AppendQuote(b, value) // Invalid UTF-8 is replaced.
-		case int64:
-			b = strconv.AppendInt(b, value, 10)
-		case bool:
-			b = strconv.AppendBool(b, value)
-		default:
-			b = fmt.Append(b, value)
-		}
+		b = appendPolicyMember(b, name, r.Policy[name])
 	}
 	if r.metadata != "" {
 		b = append(b, `,"metadata":`...)
@@ -150,9 +143,28 @@ func (r *Row) AppendPatchMembers(b []byte) []byte {
 	return b
 }
 
+// appendPolicyMember appends a comma and a value of Row.Policy, which may be nil, as a member of a JSON object.
+func appendPolicyMember(b []byte, name string, value any) []byte {
+	b = append(b, `,"`+name+`":`...)
+	switch value := value.(type) {
+	case nil:
+		return append(b, "null"...)
+	case string:
+		b, _ = jsontext.AppendQuote(b, value) // Invalid UTF-8 is replaced.
+		return b
+	case int64:
+		return strconv.AppendInt(b, value, 10)
+	case bool:
+		return strconv.AppendBool(b, value)
+	}
+	return fmt.Append(b, value)
+}
+
 // PatchJSON returns the row's policy and metadata as an encoded api.PatchSKURequest.
-func (r *Row) PatchJSON() []byte {
-	members := r.AppendPatchMembers(nil)
+func (r *Row) PatchJSON() []byte { return objectOf(r.AppendPatchMembers(nil)) }
+
+// objectOf turns members, each of which follows a comma, into a JSON object.
+func objectOf(members []byte) []byte {
 	if len(members) == 0 {
 		return []byte("{}")
 	}
@@ -177,8 +189,11 @@ func (r *Row) AppendJSON(b []byte, withCounts bool) []byte {
 	if r.Untracked {
 		b = appendMember(b, "untracked", true)
 	}
-	if r.ExportedAt != 0 {
+	if r.ExportedAt != "" {
 		b = appendMember(b, "exported_at", r.ExportedAt)
+	}
+	if r.Exported != nil {
+		b = r.Exported.appendMembers(b)
 	}
 	if withCounts {
 		return append(r.appendCountMembers(b), "}\n"...)
@@ -287,6 +302,8 @@ func (r *Row) MissingQuantityError() api.FieldError {
 	err.Hint = api.NewHint("columns", "on_hand=HEADING")
 	if options := r.table.quantityOptions; options != nil {
 		err.Hint = r.table.columnsHint(options)
+	} else if c := r.table.possibleCountColumn; c != nil {
+		err.Hint = r.table.countColumnHint(c)
 	}
 	return err
 }
@@ -304,10 +321,10 @@ func (r *Row) CheckUsableAsCount() *api.FieldError {
 	if i < 0 || t.countColumn() != nil {
 		return nil
 	}
-	c := t.columns[i]
+	c := cmp.Or(t.possibleCountColumn, t.columns[i])
 	err := t.cellError(c, "may be the available quantity rather than all units on hand. "+
 		"If it includes the reserved and sold units in the warehouse, map the column to the on-hand quantity")
-	err.Hint = api.NewHint("columns", "on_hand="+c.displayName())
+	err.Hint = t.countColumnHint(c)
 	return &err
 }
 

@@ -47,6 +47,9 @@ type table struct {
 	// quantityOptions contains the columns that could supply the quantity of a file that has no recognized one.
 	quantityOptions []api.ImportOption
 
+	// possibleCountColumn is the column that a count would use if the user confirmed it, or nil.
+	possibleCountColumn *column
+
 	lastSKURowCells    []string // All cells of the last stored row that has a SKU.
 	watchedColumnCount int      // The number of watched columns that have values.
 	itemTypeColumn     *column  // The column that can mark an item as a service, or nil.

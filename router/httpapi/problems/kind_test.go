@@ -21,7 +21,7 @@ func TestEveryCodeHasItsKind(t *testing.T) {
 			sale-start-dropped sales-not-stopped shipping-unknown sku-exists sku-has-components sku-is-component sku-on-sale
 			sku-tracking-fixed sku-untracked waitlist-full rules-dropped
 			interrupted-draw missing-orders old-waitlist similar-limit-group sold-units start-in-past unknown-exclusion
-			all-skus changed-since-export count-creates-sku empties-catalog may-be-counted similar-sku`,
+			all-skus changed-since-export count-creates-sku emptied-start empties-catalog may-be-counted similar-sku`,
 		api.KindTemporary: `backup-incomplete deadline-exceeded memory-full not-live not-ready overloaded rate-limited
 			shard-unavailable sku-paused stock-unreachable`,
 		api.KindUnknown: `internal-error outcome-unknown`,

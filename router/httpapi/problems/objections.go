@@ -44,10 +44,13 @@ var objectionDefinitions = []definition{
 		"Import the whole file, or set prefix to the start of the names that the file covers."),
 	defineObjection(api.ObjectionSimilarSKU, "New SKU resembles an existing one",
 		"A row would create a SKU whose name differs from that of an existing SKU only in case or in leading zeros. Spreadsheets and ERPs often change names in this way.",
-		"Spell the name like that of the existing SKU. In a spreadsheet, format the column as text."),
+		"Spell the name like that of the existing SKU, or set similar=existing to apply the row to that SKU. In a spreadsheet, format the column as text."),
 	defineObjection(api.ObjectionChangedSinceExport, "SKU has changed since the export",
-		"A row of an export differs from the policy of its SKU, and that SKU was updated after the export. The row could revert the update.",
-		"Delete the row if you have not edited it. Otherwise, export the SKU again, and repeat your edit."),
+		"A row of an export edits a field that has got another value since the export. The detail names the field and its three values. An override applies only the edited cells.",
+		"To keep the current value, enter it in the file."),
+	defineObjection(api.ObjectionEmptiedStart, "Emptied cell would admit waiting buyers",
+		"In a row of an export, the cell sale_starts_at or draw_seconds was emptied while buyers are waiting. The sale would open at once, or without its draw.",
+		"Restore the cell."),
 	defineObjection(api.ObjectionAllSKUs, "Token would cover all SKUs",
 		"The change removes the SKU prefix of an API token. An update replaces all settings, so a request that omits the prefix removes it.",
 		"Send the token's prefix with the other settings."),
@@ -72,7 +75,8 @@ func ForObjections(objections []api.Objection) *api.Problem {
 		details = append(details, objection.Detail)
 		if objection.Hint != nil {
 			options = append(options, objection.Hint.Options...)
-		} else {
+		}
+		if objection.Hint == nil || objection.Code == api.ObjectionSimilarSKU { // A second spelling may also be intended.
 			codes = append(codes, objection.Code)
 		}
 	}

@@ -11,10 +11,11 @@ import (
 )
 
 // appendRow appends the XML of a row. It panics if a value has a type that WriteRow does not accept.
-func (s styles) appendRow(b []byte, number int, values []any) []byte {
+func (w *Writer) appendRow(b []byte, number int, values []any) []byte {
 	b = fmt.Appendf(b, `<row r="%d">`, number)
 	for i, value := range values {
 		column, _ := excelize.ColumnNumberToName(i + 1) // No table has as many columns as a sheet can have.
+		s := w.stylesOf(i)
 		switch value := value.(type) {
 		case nil:
 		case string:

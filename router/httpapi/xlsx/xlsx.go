@@ -34,6 +34,7 @@ type Column struct {
 	Heading string
 	Width   int  // The minimum width in characters. A column is always wide enough for its heading.
 	IsText  bool // The application also keeps as text what the user types into the column.
+	IsMuted bool // The column is gray, because users should not edit it. It is not locked, which would prevent sorting.
 }
 
 // Writer writes one table. Its memory does not depend on the number of rows. A table with more rows than a sheet can
@@ -44,7 +45,7 @@ type Writer struct {
 	columns []Column
 	maxRows int // The limit for one sheet, including the heading row.
 
-	styles               styles
+	styles, mutedStyles  styles
 	sheetStart, sheetEnd []byte // The XML of a sheet before and after its data rows.
 
 	sheet      io.Writer // The archive's file for the current sheet.
@@ -89,7 +90,7 @@ func (w *Writer) WriteRow(values ...any) error {
 		}
 	}
 	w.rowCount++
-	w.rowXML = w.styles.appendRow(w.rowXML[:0], w.rowCount, values)
+	w.rowXML = w.appendRow(w.rowXML[:0], w.rowCount, values)
 	_, err := w.sheet.Write(w.rowXML)
 	return err
 }
@@ -134,9 +135,17 @@ func (w *Writer) startSheet() (err error) {
 	return err
 }
 
+// stylesOf returns the styles of the column with the given index.
+func (w *Writer) stylesOf(column int) *styles {
+	if column < len(w.columns) && w.columns[column].IsMuted {
+		return &w.mutedStyles
+	}
+	return &w.styles
+}
+
 func sheetPath(number int) string { return fmt.Sprintf("%s/sheet%d.xml", sheetDirectory, number) }
 
-// emptyWorkbook returns the archive of a workbook whose first sheet has only the heading row. It sets w.styles.
+// emptyWorkbook returns the archive of a workbook whose first sheet has only the heading row. It sets the writer's styles.
 func (w *Writer) emptyWorkbook(sheetCount int) (*zip.Reader, error) {
 	book := excelize.NewFile()
 	defer func() { _ = book.Close() }() // The workbook is too small to have temporary files.
@@ -151,14 +160,20 @@ func (w *Writer) emptyWorkbook(sheetCount int) (*zip.Reader, error) {
 		return id
 	}
 	const wholeNumberFormat, textFormat = 1, 49 // These are IDs of Excel's built-in formats.
-	// A font inherits nothing from the default font, which has this family and size.
-	headingFont := excelize.Font{Bold: true, Family: "Calibri", Size: 11}
-	w.styles = styles{
-		heading: addStyle(excelize.Style{NumFmt: textFormat, Font: &headingFont}),
-		text:    addStyle(excelize.Style{NumFmt: textFormat}),
-		number:  addStyle(excelize.Style{NumFmt: wholeNumberFormat}),
-		time:    addStyle(excelize.Style{CustomNumFmt: new("yyyy-mm-dd hh:mm:ss")}),
+	addStyles := func(color string, fill excelize.Fill) styles {
+		// A font inherits nothing from the default font, which has this family and size.
+		font := excelize.Font{Family: "Calibri", Size: 11, Color: color}
+		headingFont := font
+		headingFont.Bold = true
+		return styles{
+			heading: addStyle(excelize.Style{NumFmt: textFormat, Font: &headingFont, Fill: fill}),
+			text:    addStyle(excelize.Style{NumFmt: textFormat, Font: &font, Fill: fill}),
+			number:  addStyle(excelize.Style{NumFmt: wholeNumberFormat, Font: &font, Fill: fill}),
+			time:    addStyle(excelize.Style{CustomNumFmt: new("yyyy-mm-dd hh:mm:ss"), Font: &font, Fill: fill}),
+		}
 	}
+	w.styles = addStyles("", excelize.Fill{})
+	w.mutedStyles = addStyles("666666", excelize.Fill{Type: "pattern", Pattern: 1, Color: []string{"EDEDED"}})
 	var file bytes.Buffer
 	if err := errors.Join(errors.Join(errs...), w.writeHeadings(book), w.writePeriod(book), book.Write(&file)); err != nil {
 		return nil, fmt.Errorf("cannot create the workbook: %w", err)
@@ -197,10 +212,10 @@ func (w *Writer) writeHeadings(book *excelize.File) error {
 	// The stream writer lists the columns in reverse order of these calls, and Excel expects them in ascending order.
 	for i, column := range slices.Backward(w.columns) {
 		const padding = 3 // Bold letters are wider than the digits by which widths are measured.
-		headings[i] = excelize.Cell{StyleID: w.styles.heading, Value: column.Heading}
+		headings[i] = excelize.Cell{StyleID: w.stylesOf(i).heading, Value: column.Heading}
 		errs = append(errs, sheet.SetColWidth(i+1, i+1, float64(max(column.Width, len(column.Heading)+padding))))
 		if column.IsText {
-			errs = append(errs, sheet.SetColStyle(i+1, i+1, w.styles.text))
+			errs = append(errs, sheet.SetColStyle(i+1, i+1, w.stylesOf(i).text))
 		}
 	}
 	return errors.Join(errors.Join(errs...), sheet.SetRow("A1", headings), sheet.Flush())

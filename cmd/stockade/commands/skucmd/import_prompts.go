@@ -51,14 +51,14 @@ func (im *importer) askAboutDoubts(name string, file io.ReadSeeker) error {
 	}
 }
 
-// previewReading returns the decisions about a file that has doubts. It uses a dry run, which shows whether the doubts
+// previewReading returns the decisions about a file. If the file has doubts, a dry run shows whether they
 // affect any stock. It leaves the file at its start.
 func (im *importer) previewReading(name string, file io.ReadSeeker) ([]api.ImportPart, error) {
 	if err := im.readFile(name, file); err != nil {
 		return nil, err
 	}
 	if _, err := file.Seek(0, io.SeekStart); err != nil || len(im.File.Doubts) == 0 {
-		return nil, err
+		return im.File.Reading.Parts, err
 	}
 	preview := *im
 	preview.dryRun = true
@@ -73,6 +73,14 @@ func (im *importer) previewReading(name string, file io.ReadSeeker) ([]api.Impor
 // promptForOption asks a question until the user enters the number of an option. An empty answer cancels.
 func promptForOption(w io.Writer, answers *bufio.Reader, question *api.ImportPart) (api.ImportOption, error) {
 	fmt.Fprintln(w, question.Reason)
+	if len(question.Options) == 1 && question.Value == "" { // No option applies yet, so this is a yes-or-no question.
+		fmt.Fprint(w, "Enter y for yes, or anything else to cancel: ")
+		line, _ := answers.ReadString('\n') // The end of the input cancels too.
+		if !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(line))) {
+			return api.ImportOption{}, errImportCanceled
+		}
+		return question.Options[0], nil
+	}
 	for i, option := range question.Options {
 		fmt.Fprintf(w, "  %d. %s\n", i+1, option.Result)
 	}

@@ -170,17 +170,26 @@ func showImportSamples(w io.Writer, s *api.ImportSummary) {
 		fmt.Fprintln(w)
 	}
 	for _, c := range s.Changes {
-		what := []string{fmt.Sprintf("%d → %d on hand", c.Before, c.After), formatPolicyPatch(c.Rules)}
-		if c.Shortfall > 0 {
-			what[0] += fmt.Sprintf(", shortfall %d", c.Shortfall)
-		} else if c.Before == c.After && c.Rules != "" {
-			what = what[1:]
-		}
-		fmt.Fprintf(w, "%s: %s\n", c.SKU, strings.TrimSuffix(strings.Join(what, ", "), ", "))
+		fmt.Fprintf(w, "%s: %s\n", c.SKU, formatChange(c))
 	}
 	if more := s.Changed - len(s.Changes); more > 0 {
-		fmt.Fprintf(w, "and smaller changes to %s\n", wording.Count(more, "other SKU"))
+		fmt.Fprintf(w, "and changes to %s\n", wording.Count(more, "other SKU"))
 	}
+	hasExample := func(r api.ImportReason) bool { return r.Count > 1 }
+	if s.DryRun && (s.Created > len(s.New) || s.Changed > len(s.Changes) || slices.ContainsFunc(s.Reasons, hasExample)) {
+		fmt.Fprintln(w, "\nThis summary shows examples. --list-rows lists every row.")
+	}
+}
+
+// formatChange describes the change of an existing SKU.
+func formatChange(c api.ImportChange) string {
+	what := []string{fmt.Sprintf("%d → %d on hand", c.Before, c.After), formatPolicyPatch(c.Rules)}
+	if c.Shortfall > 0 {
+		what[0] += fmt.Sprintf(", shortfall %d", c.Shortfall)
+	} else if c.Before == c.After && c.Rules != "" {
+		what = what[1:]
+	}
+	return strings.TrimSuffix(strings.Join(what, ", "), ", ")
 }
 
 // showFileInterpretation prints how a stock file was interpreted: the column mapping, and the flags that the user

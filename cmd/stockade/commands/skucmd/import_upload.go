@@ -37,6 +37,7 @@ func (im *importer) importFile(name string, file io.Reader) (*api.ImportSummary,
 		if im.dryRun && err == nil && im.needsUndoCheck(content) && summary.CannotUndo != "" {
 			im.undo = importUndo{} // The import would send batches, so the dry run must show those.
 		} else if !rejectsFile(err) {
+			im.uploaded = content
 			return summary, cli.TranslateError(im.cmd, "", err)
 		}
 	}
