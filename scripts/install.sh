@@ -88,6 +88,7 @@ need_tool() {
       need "${compiler%% *}" gcc libc6-dev
       ;;
     ip) need ip iproute2 ;;
+    libreoffice) need soffice libreoffice-calc-nogui ;;
     logrotate) need /usr/sbin/logrotate logrotate ;;
     nginx) [ -x /usr/sbin/nginx ] || need nginx nginx ;;
     npm) require_nodejs ;;

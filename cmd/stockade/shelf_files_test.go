@@ -98,11 +98,21 @@ func (s *shelfSimulation) exportSKUs(prefix string) [][]string {
 	return records
 }
 
-// importOutdatedExport changes the policy of each SKU after the export. The import of that export must revert none of them.
+// importOutdatedExport edits a field of each SKU in an export, and gives it another value afterward. The import must overwrite none of them.
 func (s *shelfSimulation) importOutdatedExport(correct *paperEntry) {
 	e := correct.clone()
 	e.invalidRows = map[string]bool{}
-	file := s.editExport(e)
+	records, err := csv.NewReader(strings.NewReader(s.editExport(e))).ReadAll()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	for _, cells := range records[1:] {
+		cells[slices.Index(records[0], "low_at")] = "999999"
+	}
+	var file strings.Builder
+	if err := csv.NewWriter(&file).WriteAll(records); err != nil {
+		s.t.Fatal(err)
+	}
 	s.cluster.advanceClock(s.cluster.readSKU(e.skus()[0]).AsOf.Time().Add(time.Second))
 	for _, sku := range e.skus() {
 		e.invalidRows[sku] = true
@@ -110,7 +120,7 @@ func (s *shelfSimulation) importOutdatedExport(correct *paperEntry) {
 		apitest.MustCall(s.t, http.StatusOK, http.MethodPatch, s.cluster.addrs.Ops, "/v1/skus/"+sku, "", policy)
 	}
 	parameters := map[string]string{"existing": "policy,count", "shipped": e.shipped, "recount_shipped": e.recountShipped}
-	s.expectObjection(e, "outdated export", api.ObjectionChangedSinceExport, func() toolResult { return s.importByRoute(e, file, parameters) })
+	s.expectObjection(e, "outdated export", api.ObjectionChangedSinceExport, func() toolResult { return s.importByRoute(e, file.String(), parameters) })
 }
 
 // isCheckedDelivery reports whether an entry is a delivery whose tool compares it with the counts.

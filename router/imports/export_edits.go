@@ -109,7 +109,7 @@ func (im *Import) checkRowOfOtherSKU(row *stockfile.Row, current *currentSKU) er
 
 // lacksExportedPolicy reports whether a row is from an export, but does not show which of its cells were edited.
 func (im *Import) lacksExportedPolicy(row *stockfile.Row) bool {
-	return row.ExportedAt != "" && row.Exported == nil && !im.IgnoresExportedPolicy
+	return row.ExportedAt != "" && row.Exported == nil && !im.ignoresExportedPolicy
 }
 
 const missingExportedPolicyDetail = "is missing, so the import cannot tell your edits from later changes of the SKU. " +

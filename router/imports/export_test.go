@@ -5,6 +5,7 @@ import (
 	"encoding/csv"
 	"encoding/json"
 	"errors"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/xuri/excelize/v2"
 
+	"stockade/allocator"
 	"stockade/router/api"
 	"stockade/router/httpapi/xlsx"
 	"stockade/router/stockfile"
@@ -50,8 +52,8 @@ func TestExportCanBeImported(t *testing.T) {
 			t.Fatalf("reading %s returned %+v and error %v, want one valid row with all columns mapped", text.String(), f, err)
 		}
 		r := f.Rows[0]
-		if r.ExportedAt != exportedAt {
-			t.Errorf("%s: the export time is %v, want %v", name, r.ExportedAt, exportedAt)
+		if r.Exported.SKU != name || r.MergeWith(new(api.PatchSKURequest)) != nil {
+			t.Errorf("%s: the row has the exported policy %+v, want its own SKU and no edits", name, r.Exported)
 		}
 		var got api.ImportSKU
 		if err := json.Unmarshal(r.AppendJSON(nil, false), &got); err != nil || got.SKU != name || *r.InitialOrRestockUnits != 100 || r.Counted != nil || *r.Booked != 120 {
@@ -105,6 +107,41 @@ func TestProtectFromSpreadsheet(t *testing.T) {
 			if got := protectFromSpreadsheet(text); (got != text) != want {
 				t.Errorf("protectFromSpreadsheet(%q) returned %q, want it wrapped: %v", text, got, want)
 			}
+		}
+	}
+}
+
+// TestLargestExportedPolicyFitsIntoCell checks that a workbook never cuts the cell, which would make its row invalid.
+func TestLargestExportedPolicyFitsIntoCell(t *testing.T) {
+	name := strings.Repeat(`"`, allocator.MaxSKULen) // No character of a SKU has a longer escape.
+	settings := api.PatchSKURequest{
+		Components: slices.Repeat([]api.Component{{SKU: name, Quantity: math.MaxInt64}}, 32),
+		Metadata:   []byte(`{"a":"` + strings.Repeat("<", allocator.MaxMetadataLen) + `"}`),
+	}
+	const roomForOtherFields = 2000
+	if got := len(stockfile.FormatExportedPolicy(name, &settings)) + roomForOtherFields; got > excelize.TotalCellChars {
+		t.Errorf("the cell can have %d characters, want at most %d", got, excelize.TotalCellChars)
+	}
+}
+
+func TestWorkbookMutesColumnsThatCannotBeEdited(t *testing.T) {
+	var file bytes.Buffer
+	w, err := xlsx.NewWriter(&file, "SKUs", ExportColumns)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(w.WriteRow(ExportValues(&api.SKU{SKU: "mug"}, 1, time.UTC)...), w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	book, err := excelize.OpenReader(&file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for cell, want := range map[string]bool{"A1": false, "B1": true, "B2": true, "C1": false, "C2": false, "AC2": true} {
+		id, _ := book.GetCellStyle("SKUs", cell) // An error leaves the default style.
+		style, err := book.GetStyle(id)
+		if err != nil || (len(style.Fill.Color) > 0) != want {
+			t.Errorf("%s has the style %+v (error %v), want it muted: %v", cell, style, err, want)
 		}
 	}
 }

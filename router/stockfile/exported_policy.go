@@ -223,7 +223,7 @@ func (r *Row) IgnoreExportedPolicyHint() *api.Hint {
 	return r.table.columnsHint([]api.ImportOption{{Value: ExportedPolicyField + "="}})
 }
 
-// IgnoresExportedPolicy reports whether a value of the parameter columns asks for that.
+// IgnoresExportedPolicy reports whether a value of the parameter columns maps no column to exported_policy.
 func IgnoresExportedPolicy(columns string) bool {
 	return slices.Contains(ParseColumns(columns), [2]string{ExportedPolicyField, ""})
 }
@@ -249,8 +249,8 @@ type Merge struct {
 // field's cell would be empty.
 type Conflict struct{ Field, Exported, Current, Edited string }
 
-// MergeWith compares the edits of a row with the current policy of its SKU. It returns nil if there is nothing to change. The row
-// must have the field Exported.
+// MergeWith compares the edits of a row with the current policy of its SKU. It returns nil if there is nothing to change. The
+// row's field Exported must not be nil.
 func (r *Row) MergeWith(settings *api.PatchSKURequest) *Merge {
 	if r.Exported.edits == nil {
 		return nil

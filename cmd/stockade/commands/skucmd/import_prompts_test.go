@@ -104,3 +104,14 @@ func newInteractiveImporter(t *testing.T, url, answers string, prompts io.Writer
 	}
 	return im
 }
+
+func TestCountAsksForItsColumn(t *testing.T) {
+	for answer, wantColumns := range map[string]string{"y\n": "on_hand=Quantity", "n\n": "", "": ""} {
+		im := newInteractiveImporter(t, "http://127.0.0.1:1", answer, io.Discard) // The question needs no request.
+		im.RecordsInventoryCounts = true
+		err := im.askAboutDoubts("stock.csv", strings.NewReader("SKU,Quantity\nwine,12\n"))
+		if got := im.flagValueForParameter("columns"); got != wantColumns || errors.Is(err, errImportCanceled) != (wantColumns == "") {
+			t.Errorf("the answer %q gave the columns %q and the error %v, want %q, and a cancellation without them", answer, got, err, wantColumns)
+		}
+	}
+}
