@@ -60,8 +60,10 @@ func (t *table) convertRows() error {
 	if !t.isJSON && len(t.Rows) > 1 {
 		t.skipTotalRows()
 	}
+	t.joinSKUParts()
 	t.holdBackRows()
 	t.findDoubts()
+	t.mergeUnstockedRows()
 	err := t.mergeRows()
 	t.resolveTracking()
 	var scratch []byte
@@ -99,9 +101,13 @@ func (t *table) cleanCells(skuColumn *column) {
 				cleaned = trimSpaceAndTextMarker(trimmed)
 			}
 			c.cells[i] = cleaned
+			hasMarker := cleaned != trimmed && !isInSingleQuotes(trimmed)
+			if c.qualifiesSKU {
+				c.hasTextMarker = append(c.hasTextMarker, hasMarker)
+			}
 			if c == skuColumn {
-				t.Rows[i].skuIsMarkedAsText = t.isStockadeFormat || cleaned != trimmed
-				t.Rows[i].skuIsExportedText = t.isStockadeFormat && (cleaned != trimmed || !hasTextMarkers)
+				t.Rows[i].skuIsMarkedAsText = t.isStockadeFormat || hasMarker
+				t.Rows[i].skuIsExportedText = t.isStockadeFormat && (hasMarker || !hasTextMarkers)
 			}
 		}
 	}
@@ -120,6 +126,8 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		value, problem := t.parseCell(c.Field, cell)
 		number, _ := value.(int64)
 		switch {
+		case c.qualifiesSKU:
+			problem = cmp.Or(problem, t.readSKUQualifier(r, c, rowIndex))
 		case c.Field == "sku":
 			r.SKU = norm.NFC.String(removeInvisible(cell))
 			r.warnIfEscaped()
@@ -169,8 +177,6 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		r.hasInvalidQuantity = r.hasInvalidQuantity || (problem != nil && c.isQuantity())
 		switch {
 		case problem == nil:
-		case c.isQuantity() && normalizeForMatching(cell) == "notstocked": // Shopify writes this instead of a quantity.
-			r.SkipReason = "not stocked"
 		case isMalformed:
 		case cell == uncalculatedFormulaMarker:
 			t.addError(r, t.cellError(c, "is "+problem.text))
@@ -178,14 +184,12 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 			t.addError(r, t.problemError(c, cell, problem))
 		}
 	}
-	if isMalformed {
-		r.SkipReason = ""
-		if r.cellCount == 1 && !t.isJSON && r.SKU != "" {
-			r.SkipReason = "a line of text without a quantity"
-		}
+	if isMalformed && r.cellCount == 1 && !t.isJSON && r.SKU != "" {
+		r.SkipReason = "a line of text without a quantity"
 	}
 	r.table = t
 	r.setQuantities(quantities)
+	r.markIfNotStocked(rowIndex, columns)
 	if t.restocksExportedLevel(quantities) {
 		r.RestockIsUnedited = true
 		r.InitialOrRestockUnits = new(int64(0))
@@ -199,6 +203,8 @@ func (t *table) parseCell(field, cell string) (value any, problem *cellProblem) 
 	switch {
 	case cell == uncalculatedFormulaMarker:
 		return "", &cellProblem{text: "a formula without a calculated value: open the file in a spreadsheet application and save it again"}
+	case (kind == kindQuantity || kind == kindDeduction) && isNotStocked(cell):
+		return int64(0), nil
 	case kind.isNumeric():
 		digits, problem := t.parseInteger(cell)
 		if len(digits) > maxNumberLength {

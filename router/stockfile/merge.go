@@ -83,8 +83,13 @@ func (t *table) mergeRows() error {
 	if err := t.resolveRowsParameter(&repeated); err != nil {
 		return err
 	}
-	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.LineNumbers == nil }) // mergeFrom has emptied these rows.
+	t.deleteMergedRows()
 	return nil
+}
+
+// deleteMergedRows removes the rows that takeLinesAndName has emptied.
+func (t *table) deleteMergedRows() {
+	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.LineNumbers == nil })
 }
 
 // rowsParameterOptions returns the values of the rows parameter, each with the quantity that it yields for the rows of
@@ -127,7 +132,7 @@ func (t *table) resolveRowsParameter(repeated *repeatedSKUs) error {
 	if !repeated.spansLocations || t.ExplicitParameters["rows"] != "" || t.ExplicitParameters["locations"] != "" {
 		return nil
 	}
-	location := t.columnFor("place").displayName()
+	location := t.columnFor("place")
 	var cautions []string
 	if len(repeated.differing) > 0 {
 		cautions = append(cautions, "The rows of a SKU also "+describeDifference(repeated.differing))
@@ -135,12 +140,14 @@ func (t *table) resolveRowsParameter(repeated *repeatedSKUs) error {
 	if repeated.sameQuantityCount > 0 {
 		cautions = append(cautions, repeated.describeSameQuantities())
 	}
+	detail := fmt.Sprintf("lists stock by location (column %q). ", location.displayName()) +
+		"To sell each location's stock separately, make the location a part of the SKU. "
 	if cautions != nil {
-		return errorf("lists stock by location (column %q), and must include every location of its SKUs. %s",
-			location, strings.Join(cautions, ". "))
+		detail += "Otherwise, the file must include every location of its SKUs. " + strings.Join(cautions, ". ")
+	} else {
+		detail += "Otherwise, if the file includes every location of its SKUs, choose to add up the rows"
 	}
-	return errorf("lists stock by location (column %q). If it includes every location of its SKUs, "+
-		"the quantities can be added up: choose to add up the rows", location)
+	return Error{Detail: detail, Hint: t.skuPerLocationHint(location)}
 }
 
 // checkMergeable describes why the rows of a SKU cannot be merged, or returns nil if they can. The locations parameter
@@ -178,14 +185,20 @@ func (t *table) checkMergeable(rows []*Row, differing []*column) *cellProblem {
 	}
 }
 
-// mergeFrom merges another row of the same SKU into r, and clears other.LineNumbers to mark it for removal. If
-// keepFirst is set and both rows have a quantity, it takes only the line numbers and a missing name from the other row.
-func (r *Row) mergeFrom(other *Row, keepFirst bool) {
+// takeLinesAndName takes the line numbers and a missing name from another row of the same SKU. It clears
+// other.LineNumbers to mark that row for removal.
+func (r *Row) takeLinesAndName(other *Row) {
 	r.LineNumbers = append(r.LineNumbers, other.LineNumbers...)
 	other.LineNumbers = nil
 	if r.Name == "" && r.NameError == nil {
 		r.Name, r.NameError = other.Name, other.NameError
 	}
+}
+
+// mergeFrom merges another row of the same SKU into r. If keepFirst is set and both rows have a quantity, it takes only
+// the line numbers and a missing name from the other row.
+func (r *Row) mergeFrom(other *Row, keepFirst bool) {
+	r.takeLinesAndName(other)
 	if keepFirst && r.InitialOrRestockUnits != nil && other.InitialOrRestockUnits != nil {
 		return
 	}

@@ -126,6 +126,9 @@ func TestTextLayouts(t *testing.T) {
 		{"one that is chosen", "sku qty\nA 5\n", "separator= ", "A=5"},
 		{"a fixed width", "SKU    NAME      QTY\n-----  ----      ---\nA      Red jug     5\nB                  6\n", "", "A=5; B! has 2 cells, but there are 3 headings…"},
 		{"single quotes", "'sku','on_hand'\n'A, b','5'\n", "", "A, b=5"},
+		{"single quotes only in the rows", "sku,on_hand\n'MUG-1','5'\n'O''NEILL',6\n'MEN'S',7\nPOLE 6',8\n", "", "MUG-1=5; O'NEILL=6; MEN'S=7; POLE 6'=8"},
+		{"they are no text markers", "sku,on_hand\n'NULL',5\n'',6\n=\"'A'\",7\n", "", "NULL! …placeholder…; ! is empty…; 'A'=7"},
+		{"they hide no status", "sku,qty,Manage stock,In stock?\n'A','0','no','no'\n", "", "A=0"},
 		{"a name from a web page", "sku,on_hand\nTEE\u00A0BLA\u00ADCK,5\n", "", "TEE BLACK=5"},
 		{"texts for spreadsheets", "sku,on_hand\n\"=\"\"00417\"\"\",'12\n'0042,1\n", "", "00417=12; 0042=1"},
 		{"texts of several lines", "name,sku,on_hand\n\"Tee\n\nred, green, blue\",A,5\nMug,B,1\nCap,B,2\n", "", "A=5; B! …more than one row (3, 4)…; B! …; rows? …"},
@@ -196,8 +199,8 @@ func TestSkippedAndMergedRows(t *testing.T) {
 	const lots, places = "sku,lot,qty\nA,L1,40\nA,L2,60\n", "locations=all"
 	checkExamples(t, []example{
 		{"no SKUs", "sku;qty\n4,00638E+12;5\n12E3;1\n#REF!;2\n#NV;3\nT-S, T-M;4\n01. Mrz;8\n#7;9\n", "", "4,00638E+12! …scientific notation…; 12E3=1; #REF!! …error…; #NV! …error…; T-S, T-M! …several…; 01. Mrz! …date…; #7=9"},
-		{"Shopify", shopifyExport, places, "TEE-S=45; (TEE-M)"},
-		{"not all places", shopifyExport, "", `the file lists stock by location (column "Location")…add up the rows; rows? [{add TEE-S has 45} {first TEE-S has 40}]`},
+		{"Shopify", shopifyExport, places, "TEE-S=45; TEE-M=0"},
+		{"not all places", shopifyExport, "", `the file lists stock by location (column "Location")…add up the rows [columns=sku=Location,sku=SKU]; rows? [{add TEE-S has 45} {first TEE-S has 40}]`},
 		{"a place twice", "sku,qty,store\nA,1,x\nA,2,x\n", places, "A! …add up the rows or to use the first row [rows=add rows=first]; A! …; rows? [{add A has 3} {first A has 1}]"},
 		{"lots in one place", "sku,lot,qty,store\nA,L1,1,x\nA,L2,2,x\n", places, "A! …; A! …; rows? …"},
 		{"lots", lots, "", "A! …; A! …; rows? [{add A has 100} {first A has 40}]"},
@@ -508,7 +511,10 @@ func FuzzRead(f *testing.F) {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		file, err := readWithParameters(string(data), []string{"", "locations=all", "rows=add&time_zone=UTC", "columns=sku=#1,on_hand=#2", "heading=0&columns=sku=#2"}[len(data)%5])
+		parameters := []string{
+			"", "locations=all", "rows=add&time_zone=UTC", "columns=sku=#1,on_hand=#2", "heading=0&columns=sku=#2", "columns=sku=#2,sku=#1",
+		}
+		file, err := readWithParameters(string(data), parameters[len(data)%len(parameters)])
 		if _, ours := errors.AsType[Error](err); err != nil && !ours {
 			t.Fatalf("Read returned an error of type %T (%v), want a stockfile.Error", err, err)
 		}
