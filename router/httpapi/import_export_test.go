@@ -66,7 +66,7 @@ type mergedField struct {
 }
 
 var mergedFields = []mergedField{
-	{"max_per_buyer", false, []string{"0", "1", "2"}},
+	{"max_per_reservation", false, []string{"0", "1", "2"}},
 	{"safety_stock", false, []string{"0", "1", "2"}},
 	{"low_at", false, []string{"0", "5", "7"}},
 	{"default_ttl_seconds", false, []string{"600", "60", "90"}},
@@ -136,11 +136,11 @@ func TestImportMergesFieldByField(t *testing.T) {
 		var exported, current, edited [skus]fieldValues
 		for i := range skus {
 			exported[i] = change(fieldValues{}, 100)
-			h.do("PUT", fmt.Sprintf("/v1/skus/%s%c", prefix, 'a'+i), `{"on_hand":10}`).wantStatus(http.StatusCreated)
+			h.do("PUT", fmt.Sprintf("/v1/skus/%s%c", prefix, 'a'+i), `{"on_hand":10,"max_per_buyer":1}`).wantStatus(http.StatusCreated)
 			h.putFields(fmt.Sprintf("%s%c", prefix, 'a'+i), exported[i])
 		}
 		file := h.exportSheet(prefix)
-		deleted := []string{"metadata", "name", "max_per_buyer", "sale_ends_at"}
+		deleted := []string{"metadata", "name", "max_per_reservation", "sale_ends_at"}
 		deleted = slices.DeleteFunc(deleted, func(string) bool { return random.IntN(3) > 0 })
 		for i := range skus {
 			current[i], edited[i] = change(exported[i], 40), change(exported[i], 30)

@@ -872,8 +872,8 @@ export interface Objection {
   /** The first 10 of those SKUs. */
   skus?: string[]
   /**
-   * The parameter that answers the objection, such as `same_day`. Present only if `allow` cannot override the
-   * objection.
+   * The parameter that answers the objection, such as `same_day` or `similar`. If `may-be-counted` has a hint, `allow`
+   * cannot override it.
    */
   hint?: Hint
 }
@@ -1066,6 +1066,7 @@ export type ProblemCode =
   | 'missing-orders'
   | 'may-be-counted'
   | 'count-creates-sku'
+  | 'emptied-start'
   | 'empties-catalog'
   | 'similar-sku'
   | 'changed-since-export'
