@@ -179,7 +179,7 @@ func TestImportMergesFieldByField(t *testing.T) {
 			}
 			story := fmt.Sprintf("%s was exported as %q, changed to %q and edited to %q without %q", result.SKU, exported[i], current[i], edited[i], deleted)
 			if result.Outcome != wantOutcome {
-				t.Fatalf("%s: the outcome is %s (%+v), want %s", story, result.Outcome, result.Problem, wantOutcome)
+				t.Fatalf("%s: the outcome is %s with the rules %s (%+v), want %s", story, result.Outcome, result.Rules, result.Problem, wantOutcome)
 			}
 			for _, f := range mergedFields {
 				if slices.Contains(after[0], f.heading) && *after.cell(i+1, f.heading) != want[f.heading] {

@@ -48,7 +48,9 @@ func (p *Plan) objectToRow(row *Row) {
 		p.Object(api.ObjectionSimilarSKU, "The new SKU %s differs from the existing SKU %s only in case or in leading zeros, "+
 			"and would put a second stock on sale. Spell it like the existing SKU.", sku, row.SimilarSKU)
 		if row.MayUseSimilarSKU && p.HasObjection(api.ObjectionSimilarSKU) {
-			p.Objections[len(p.Objections)-1].Hint = api.NewHint("similar", "existing")
+			p.Objections[len(p.Objections)-1].Hint = &api.Hint{Options: []api.HintOption{
+				{Name: "similar", Value: "existing"}, {Name: "allow", Value: api.ObjectionSimilarSKU},
+			}}
 		}
 	}
 	if p.Before == nil && row.IsCount {
