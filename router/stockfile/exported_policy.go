@@ -1,7 +1,6 @@
 package stockfile
 
 import (
-	"cmp"
 	"encoding/json"
 	"encoding/json/jsontext"
 	"fmt"
@@ -32,8 +31,10 @@ type exportedField struct {
 
 var exportedFields = func() []exportedField {
 	fields := []exportedField{{"tracked", true}, {"components", nil}}
+	var defaults api.PatchSKURequest
+	policy.FillDefaults(&defaults)
 	for _, f := range policy.Fields {
-		fields = append(fields, exportedField{f.Name, cmp.Or(f.Default, cellValue(&f, new(api.PatchSKURequest)))})
+		fields = append(fields, exportedField{f.Name, cellValue(&f, &defaults)})
 	}
 	return fields
 }()
