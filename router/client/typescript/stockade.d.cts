@@ -1063,6 +1063,7 @@ export type ProblemCode =
   | 'missing-orders'
   | 'may-be-counted'
   | 'count-creates-sku'
+  | 'emptied-start'
   | 'empties-catalog'
   | 'similar-sku'
   | 'changed-since-export'
