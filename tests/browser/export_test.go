@@ -50,7 +50,7 @@ func (b *browser) checkExports() {
 // savedWorkbookXML returns the XML of all parts of the workbook in window.savedBlob.
 func (b *browser) savedWorkbookXML() string {
 	b.t.Helper()
-	encoded := eval[string](b, `savedBlob.arrayBuffer().then((data) => btoa(String.fromCharCode(...new Uint8Array(data))))`)
+	encoded := eval[string](b, `savedBlob.bytes().then((data) => btoa(Array.from(data, (byte) => String.fromCharCode(byte)).join('')))`)
 	data, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {
 		b.t.Fatal(err)

@@ -142,7 +142,10 @@ const previewReady = `!document.querySelector('.result').hidden && !document.que
 func (b *browser) importByConsole(path, query string) string {
 	b.do(chromedp.SetUploadFiles(chromedp.CSS(`input[type=file]`), []string{path}))
 	b.waitFor(previewReady)
-	if name, value, given := strings.Cut(strings.Replace(query, "locations=all", "rows=add", 1), "="); given {
+	if query == "locations=all" {
+		b.click(".questions [value=add]")
+		b.waitFor(previewReady)
+	} else if name, value, given := strings.Cut(query, "="); given {
 		b.setImportOption(name, value)
 	}
 	output := eval[string](b, `document.querySelector('.result').textContent`)
@@ -245,7 +248,7 @@ func (b *browser) checkImportQuestions() {
 		b.t.Errorf("the import created WINE-%s, want 7 units", units)
 	}
 	b.uploadFile("case.csv", "sku,qty\nwine-1,3\n")
-	b.waitFor(`document.querySelector('.objections')?.textContent.includes('WINE-1')`)
+	b.waitFor(`document.querySelector('.similar-skus').textContent.includes('WINE-1')`)
 }
 
 // checkRepeatedRowsAreNotSaved imports two files with the same headings, each with two rows for one SKU.

@@ -1,9 +1,7 @@
 package browser
 
 import (
-	"encoding/csv"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,7 +21,7 @@ func TestStockEqualsShelf(t *testing.T) {
 	t.Parallel()
 	b := &shelfTest{browser: openBrowser(t, startDevCluster(t, "--nodes", "1"))}
 	file := "sku,on_hand\n"
-	for _, sku := range strings.Fields("copied v-4 x-1 x-2 edited today late typed recount unreported n-4 lost dated filed empty-1 empty-2") {
+	for _, sku := range strings.Fields("copied v-4 edited today late typed recount unreported n-4 lost dated filed empty-1 empty-2") {
 		file += sku + ",100\n"
 	}
 	for i := range pagedSKUs {
@@ -37,7 +35,6 @@ func TestStockEqualsShelf(t *testing.T) {
 	b.runSteps(
 		step{"copied row", b.checkCopiedRow},
 		step{"delivery that equals the initial stock", b.checkDeliveryEqualToInitialStock},
-		step{"later change", b.checkChangeAfterExport},
 		step{"dropped edit", b.checkDroppedEdit},
 		step{"date of today", b.checkDeliveryOfToday},
 		step{"count of an export", b.checkCountOfExport},
@@ -54,23 +51,6 @@ func TestStockEqualsShelf(t *testing.T) {
 		step{"before the creation", b.checkDeliveryBeforeCreation},
 		step{"most SKUs omitted", b.checkMostSKUsOmitted},
 	)
-}
-
-// editExport exports the SKUs with a prefix, and replaces cells of the last row.
-func (b *shelfTest) editExport(prefix string, cells map[string]string) string {
-	export := eval[string](b.browser, fmt.Sprintf(`fetch('v1/skus?prefix=%s', {headers: {Accept: 'text/csv'}}).then((r) => r.text())`, prefix))
-	rows, err := csv.NewReader(strings.NewReader(export)).ReadAll()
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	for heading, value := range cells {
-		rows[len(rows)-1][slices.Index(rows[0], heading)] = value
-	}
-	var edited strings.Builder
-	if err := csv.NewWriter(&edited).WriteAll(rows); err != nil {
-		b.t.Fatal(err)
-	}
-	return edited.String()
 }
 
 // countYesterday records a count of 26 hours ago.
@@ -119,7 +99,8 @@ func (b *shelfTest) closeDialogs() {
 }
 
 func (b *shelfTest) checkCopiedRow() {
-	b.uploadFile("copy.csv", b.editExport("copied", map[string]string{"sku": "copy", "name": "Copy", "on_hand": "12"}))
+	b.uploadFile("copy.csv", b.exportWithEdits("copied",
+		cellEdit{"copied", "name", "Copy"}, cellEdit{"copied", "on_hand", "12"}, cellEdit{"copied", "sku", "copy"}))
 	b.setImportOption("numbers", "count")
 	b.expectQuestion("SKU copy does not exist")
 	b.waitFor(`!document.querySelector('.result').innerText.includes('allow')`)
@@ -137,22 +118,11 @@ func (b *shelfTest) checkDeliveryEqualToInitialStock() {
 	b.expectStock("v-9", "50 0 50")
 }
 
-func (b *shelfTest) checkChangeAfterExport() {
-	export := b.editExport("x-", map[string]string{"name": "Renamed"})
-	b.waitForSecondAfter("x-1", b.shardTime("x-1"))
-	b.callAPI("PATCH", b.adminURL+"/v1/skus/x-1", `{"safety_stock":30,"max_per_buyer":1}`, nil)
-	b.uploadFile("renamed.csv", export)
-	b.setImportOption("policy", "on")
-	b.waitForText("after its row was exported")
-	b.importAndExpect("x-1", "100 0 70")
-	b.waitForMessage("1 SKU updated, 1 rejected")
-}
-
 func (b *shelfTest) checkDroppedEdit() {
-	b.uploadFile("edited.csv", b.editExport("edited", map[string]string{"on_hand": "90", "safety_stock": "5", "name": "Edited"}))
-	b.setImportOption("numbers", "count")
+	b.uploadFile("edited.csv", b.exportWithEdits("edited", cellEdit{"edited", "on_hand", "90"}, cellEdit{"edited", "safety_stock", "5"}))
 	b.setImportOption("booked", "on")
-	b.expectQuestion("whose policy or name was edited")
+	b.click(".result [name=policy]")
+	b.expectQuestion("this import does not update policies and names")
 	b.setImportOption("policy", "on")
 	b.importAndExpect("edited", "90 0 85")
 }
@@ -171,12 +141,12 @@ func (b *shelfTest) checkDeliveryOfToday() {
 
 // checkCountOfExport enters a count into a recent export and into an old one. Neither has a time of its own.
 func (b *shelfTest) checkCountOfExport() {
-	recent := b.editExport("recount", map[string]string{"on_hand": "118"})
-	old := b.editExport("recount", map[string]string{"on_hand": "118", "exported_at": b.now.Add(-80 * time.Hour).Format(time.RFC3339)})
+	counted := cellEdit{"recount", "on_hand", "118"}
+	recent := b.exportWithEdits("recount", counted)
+	old := b.exportWithEdits("recount", counted, cellEdit{"recount", "exported_at", b.now.Add(-80 * time.Hour).Format(time.RFC3339)})
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-R", "sku,qty\nrecount,20\n", nil)
 	for name, export := range map[string]string{"recent.csv": recent, "old.csv": old} {
 		b.uploadFile(name, export)
-		b.setImportOption("numbers", "count")
 		b.expectQuestion("Enter the time of the count")
 	}
 	b.setImportOption("booked", "on")
@@ -224,8 +194,7 @@ func (b *shelfTest) checkLostResponse() {
 
 // checkLostRequest fails a count that needs the checkbox which the failure clears. The new preview then has no changes.
 func (b *shelfTest) checkLostRequest() {
-	b.uploadFile("unsent.csv", b.editExport("empty-", map[string]string{"on_hand": "3"}))
-	b.setImportOption("numbers", "count")
+	b.uploadFile("unsent.csv", b.exportWithEdits("empty-", cellEdit{"empty-2", "on_hand", "3"}))
 	b.setImportOption("booked", "on")
 	b.waitFor(previewReady + ` && !document.querySelector('.result .main').hidden`)
 	eval[any](b.browser, `{ const send = fetch; window.fetch = async (path, how) => {

@@ -1,9 +1,35 @@
 // @ts-check
 // The questions between the preview of an import and the import itself.
 import {confirmSideEffects} from './drop-dialog.js';
-import {confirmCheck} from './opening.js';
+import {awaitChoice, confirmCheck, openingNotice} from './opening.js';
+import {pagedTable} from './paged-table.js';
+import {ask, count, units} from './ui.js';
 
 /** @typedef {import('./restock-review.js').SideEffects & {shared_groups?: string[]}} SideEffects */
+
+/**
+ * confirmNewSKUs must precede a delivery that creates SKUs. It throws an AbortError unless the user wants them.
+ * @param {AsyncIterable<import('./import-rows.js').Result>} results
+ */
+export async function confirmNewSKUs(results) {
+  /** @type {string[][]} */
+  const rows = [];
+  for await (const {line, sku = '', outcome, after = 0} of results) {
+    if (outcome === 'created') rows.push([String(line), sku, count(after)]);
+  }
+  const skus = units(rows.length, 'SKU');
+  await awaitChoice((resolve) => ask({
+    title: `Create ${units(rows.length, 'new SKU')}?`,
+    fields: [
+      openingNotice(`This delivery has ${skus} that Stockade does not know. If a SKU is mistyped, correct the file, or the real product will not get its units.`),
+      pagedTable('New SKUs', ['Line', 'SKU', 'Units'], rows),
+    ],
+    send: 'No, don’t import yet',
+    done() {},
+    alternative: {label: `Yes, create ${skus}`, choose: () => resolve('')},
+    hasCancel: false,
+  }));
+}
 
 /**
  * confirmImport must precede an import. It throws an AbortError if the user cancels.

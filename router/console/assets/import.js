@@ -1,13 +1,17 @@
 // A file with many SKUs: the first look at what it would do, and then doing it.
-import {attempt, count, el, field, isTracked, request, say, text, units, when} from './ui.js';
+import {attempt, count, el, field, isTracked, lines, request, say, text, units, when} from './ui.js';
 import {undoImport} from './actions.js';
 import {fixedBadge, shortfallStatus} from './badges.js';
+import {CONFLICT, findConflicts} from './import-conflicts.js';
 import {countDifferenceNotice, countShipments, isShippingUnknown, shipmentTables} from './import-counts.js';
 import {countCoverage, emptiesCatalog, isEmptyCount} from './import-coverage.js';
-import {confirmImport} from './import-review.js';
+import {exportEdits, mappingsWithoutBaseline} from './import-edits.js';
+import {asksForCountColumn} from './import-questions.js';
+import {confirmImport, confirmNewSKUs} from './import-review.js';
+import {describeRules, showAllRows} from './import-rows.js';
+import {offersExistingSKU, similarSKUs} from './import-similar.js';
 import {movementTimeQuestion} from './movement-time.js';
 import {objectionList} from './objections.js';
-import {rulesInWords} from './policy.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {reading} from './reading.js';
 import {preorderLimits} from './restock-review.js';
@@ -25,6 +29,7 @@ const isExistingSKU = (reason) => reason.code === 'sku-exists';
 const isObjection = (reason) => hintsAt(reason, 'allow');
 const isOnDayOfCount = (reason) => hintsAt(reason, 'same_day');
 const lacksArrivalTime = (reason) => reason.code === 'may-be-counted' && hintsAt(reason, 'happened_at');
+const lacksCountColumn = (s, reason) => hintsAt(reason, 'columns') && s.reading.parts?.some(asksForCountColumn);
 const linesOf = (reason) => (reason.lines ? `${reason.count === 1 ? 'Line' : 'Lines'} ${reason.lines}` : units(reason.count, 'omitted SKU'));
 
 // rejectedRows counts the rejected rows, except for those whose SKUs exist exactly as the rows would create them.
@@ -59,8 +64,11 @@ export function importer(/** @type {() => void} */ done) {
   const arrival = movementTimeQuestion('When did the units arrive?', () => look());
   const coverage = countCoverage(() => look());
   const objections = objectionList();
-  const form = el('form', {onchange: (event) => change(event), onsubmit: (event) => event.preventDefault()}, meaning, arrival.element, coverage.element, shipments.element, objections.element, opening, el('p.fate', {}, fate), el('p.actions', {}, go, back, close));
-  const element = el('section.result.card', {hidden: true}, head, read.questions.element, found, read.element, form);
+  const similar = similarSKUs();
+  const edits = exportEdits(numbers, policy.control);
+  const allRows = el('button', {type: 'button', onclick: () => attempt(allRows, () => withPreviewedRows((rows) => showAllRows(file.name, rows)))}, 'Show all rows');
+  const form = el('form', {onchange: (event) => change(event), onsubmit: (event) => event.preventDefault()}, meaning, arrival.element, coverage.element, shipments.element, similar.element, objections.element, opening, el('p.fate', {}, fate), el('p.actions', {}, go, back, close));
+  const element = el('section.result.card', {hidden: true}, head, edits.element, read.questions.element, found, read.element, form);
   let [file, plan, applied, previewing, latest] = [null, null, null, null, 0];
   let wasInterrupted = false; // An attempt to import the file has an unknown outcome.
   let previewedReference = '';
@@ -77,6 +85,7 @@ export function importer(/** @type {() => void} */ done) {
       objections.show([]);
       coverage.forgetOverride();
     }
+    if (event.target === numbers) similar.reset();
     look();
   };
 
@@ -101,7 +110,8 @@ export function importer(/** @type {() => void} */ done) {
     if (s && lacksMeaning(s)) return `These SKUs already exist. ${MEANING_ADVICE}, or select “${policy.textContent.trim()}”.`;
     if (coverage.zeroesMissing() && !form.elements.counted_at.value) return 'Enter the time of the count, to set the omitted SKUs to 0.';
     if (!s?.reasons.some(lacksCountTime)) return '';
-    return booked.hidden || form.elements.booked.checked ? 'Enter the time of the count.' : `Enter the time of the count, or select “${booked.textContent.trim()}”.`;
+    const alternative = booked.hidden || form.elements.booked.checked ? '' : `, or select “${booked.textContent.trim()}”`;
+    return `${edits.describeUntimed(s.reasons)}Enter the time of the count${alternative}.`;
   };
 
   // askAboutArrival returns the question for a restock whose time does not show whether a count includes it.
@@ -114,35 +124,66 @@ export function importer(/** @type {() => void} */ done) {
   };
 
   // showObjections lists the objections to rows, apart from those that have their own question.
-  const showObjections = (s, asksAboutArrival) => {
-    const hasQuestion = (reason) => emptiesCatalog(reason) || (asksAboutArrival && reason.code === 'may-be-counted');
+  const showObjections = (s, asksAboutArrival, conflicts) => {
+    const describe = (reason) => `${linesOf(reason)}: ${withoutOverride(reason.detail)}`;
+    const nearMatch = s?.reasons.find(offersExistingSKU);
+    similar.update(nearMatch ? describe(nearMatch) : '');
+    const hasQuestion = (reason) => emptiesCatalog(reason) || reason === nearMatch || reason.code === CONFLICT || (asksAboutArrival && reason.code === 'may-be-counted');
     const reasons = (s?.reasons ?? []).filter((reason) => isObjection(reason) && !hasQuestion(reason));
-    objections.showRemaining(reasons.map((reason) => ({code: reason.code, detail: `${linesOf(reason)}: ${withoutOverride(reason.detail)}`})));
+    objections.showRemaining([conflicts, ...reasons.map((reason) => ({code: reason.code, detail: describe(reason)}))].filter(Boolean));
   };
 
+  const overrides = () => [...objections.allow().split(','), coverage.allow(), similar.allow()].filter(Boolean);
+
   const limitsByDelivery = new Map(); // The pre-order limits that the attempts to import each delivery have lowered.
-  const send = async (more) => {
+  const post = (more, accept) => {
     const f = Object.fromEntries(new FormData(form));
     const moment = (value) => value && new Date(value).toISOString();
     const wholeSecond = (value) => moment(value)?.replace('.000Z', 'Z'); // The server reads this as the end of the second.
     const counts = f.numbers === 'count';
     const query = Object.entries({
-      ...read.parameters(), ...more, existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: !booked.hidden && f.booked && 'now', counted_at: counts && wholeSecond(f.counted_at),
+      ...read.parameters(), ...similar.parameters(), existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: !booked.hidden && f.booked && 'now', counted_at: counts && wholeSecond(f.counted_at),
       ...shipmentAnswer(), happened_at: arrivalAnswer().happened_at, same_day: arrivalAnswer().same_day,
-      empty: f.empty, missing: f.counted_at && f.missing, allow: [objections.allow(), coverage.allow()].filter(Boolean).join(','),
-      delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
+      empty: f.empty, missing: f.counted_at && f.missing, allow: overrides().join(','),
+      delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at), ...more,
     }).filter(([, value]) => value);
-    const headers = {'Content-Type': 'application/octet-stream', Accept: 'application/json, application/x-ndjson'}; // with NDJSON, Import-Id comes before the changes
+    const headers = {'Content-Type': 'application/octet-stream', Accept: accept};
     const body = file;
-    const answer = await retryOn('overloaded', BUSY_LIMIT_MS, () => request('POST', `v1/skus/import?${new URLSearchParams(query)}`, {headers, body}));
+    return retryOn('overloaded', BUSY_LIMIT_MS, () => request('POST', `v1/skus/import?${new URLSearchParams(query)}`, {headers, body}));
+  };
+  const send = async (more) => {
+    const answer = await post(more, 'application/json, application/x-ndjson'); // with NDJSON, Import-Id comes before the changes
     return answer.json().catch((error) => { throw Object.assign(error, {importID: answer.headers.get('Import-Id')}); });
+  };
+  const previewRows = async (more) => lines(await post({dry_run: 1, ...more}, 'application/x-ndjson'));
+
+  // withPreviewedRows passes the result of each row of the current preview to a function. If the SKUs have changed since
+  // that preview, it previews again and throws.
+  const withPreviewedRows = async (use) => {
+    const turn = latest;
+    const rows = await previewRows({plan: plan.plan}).catch(async (error) => {
+      if (error.code !== 'precondition-failed') throw error;
+      await look();
+      throw new Error(`${OUTDATED} Check it, and try again.`);
+    });
+    if (turn !== latest || element.hidden) throw new DOMException('The preview was changed or closed.', 'AbortError');
+    await use(rows);
+  };
+
+  // preview returns the summary of a dry run, with its conflicts. It also lists overridden conflicts, because there may be new ones.
+  const preview = async (turn) => {
+    const s = await send({dry_run: 1});
+    const hasConflicts = overrides().includes(CONFLICT) || s.reasons.some(({code}) => code === CONFLICT);
+    if (!hasConflicts || turn !== latest) return s;
+    const allow = overrides().filter((code) => code !== CONFLICT).join(',');
+    return {...s, conflicts: await findConflicts(await previewRows({allow}))};
   };
   const look = async () => {
     const turn = ++latest;
     clearTimeout(typingTimer);
     previewedReference = form.elements.delivery.value;
     [element.hidden, go.hidden, meaning.hidden, reference.hidden] = [false, true, false, numbers.value !== 'delivery'];
-    back.hidden = true;
+    back.hidden = allRows.hidden = true;
     counted.hidden = numbers.value !== 'count';
     booked.hidden = counted.hidden || hasEverythingLeft();
     arrival.show(!reference.hidden);
@@ -152,19 +193,26 @@ export function importer(/** @type {() => void} */ done) {
     let error;
     await previewing; // two previews of a large file would compete for the node's memory
     if (turn !== latest) return;
-    previewing = send({dry_run: 1}).catch((e) => { error = e; });
+    previewing = preview(turn).catch((e) => { error = e; });
     const s = await previewing;
     if (turn !== latest) return; // something else was chosen meanwhile
-    if (read.recall(s?.reading ?? error.problem?.reading)) { await look(); return; }
+    const fileReading = s?.reading ?? error.problem?.reading;
+    if (read.recall(fileReading) || edits.chooseMode(fileReading, s?.reasons)) { await look(); return; }
     plan = s;
-    read.show(s?.reading ?? error.problem?.reading, !s || s.reasons.some(needsFileSettings));
-    found.replaceChildren(...(s ? goods(s, read.setMappings) : [el('p.notice.critical', {}, error.message)]));
+    const stores = read.storeQuestion(error?.problem);
+    if (stores) read.show({...fileReading, parts: fileReading.parts.map((part) => (part.parameter === stores.parameter ? stores : part))}, false);
+    else read.show(fileReading, !s || s.reasons.some((reason) => needsFileSettings(reason) && !lacksCountColumn(s, reason)));
+    if (s) found.replaceChildren(...goods(s, {setMappings: read.setMappings, allRows, isExport: edits.isExport()}));
+    else found.replaceChildren(stores ? '' : el('p.notice.critical', {}, error.message));
+    allRows.hidden = false;
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
-    const doubts = read.questions.hasUnanswered();
+    const doubts = read.questions.obstacle();
     const arrivalQuestion = askAboutArrival(s);
-    const unanswered = [shipments.update(s, !counted.hidden), askAboutQuantities(s), coverage.update(s), arrivalQuestion].find(Boolean);
-    showObjections(s, Boolean(arrivalQuestion));
-    text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : ''));
+    const unanswered = [shipments.update(s, !counted.hidden), askAboutQuantities(s), coverage.update(s && edits.isExport() ? {...s, omitted: 0} : s), arrivalQuestion].find(Boolean);
+    const overwrites = overrides().includes(CONFLICT);
+    showObjections(s, Boolean(arrivalQuestion), s?.conflicts);
+    if (overwrites && !overrides().includes(CONFLICT)) { await look(); return; } // The user has agreed to other conflicts.
+    text(fate, doubts || (lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : '')));
     if (!unanswered && !lacks && !doubts && s?.reasons.some(isExistingSKU)) fate.append(` Some SKUs already exist. ${MEANING_ADVICE} to import them too.`);
     if (s?.repeated && s.created + s.changed === 0) fate.append(' This delivery has already been added.');
     if (s?.dated_today && !unanswered && !arrivalAnswer().same_day) fate.append(` ${DATED_TODAY}`);
@@ -176,7 +224,7 @@ export function importer(/** @type {() => void} */ done) {
     if (confirmsStock && hasColumn('exported_on_hand') && !hasColumn('counted_at')) {
       fate.append(' Rows that you have not edited record no count. To record them too, add a counted_at column with the time.');
     }
-    go.hidden = !(s?.created + s?.changed || confirmsStock) || lacks || doubts || Boolean(unanswered);
+    go.hidden = !(s?.created + s?.changed || confirmsStock) || lacks || Boolean(doubts || unanswered);
     if (s) text(go, s.created + s.changed ? `Import ${units(s.created + s.changed, 'SKU')}` : 'Record count');
     if (doubts || unanswered) text(head, `${file.name}: answer needed`);
     else text(head, s ? `${file.name}: ${outcome(s, ['to create', 'to update', 'unchanged', 'skipped', 'rejected'])}` : `${file.name} can’t be imported with these settings`);
@@ -200,6 +248,7 @@ export function importer(/** @type {() => void} */ done) {
   const act = async () => {
     if (!form.reportValidity()) return; // such as half a time
     const [turn, confirmed] = [latest, plan];
+    if (!reference.hidden && confirmed.created > 0) await withPreviewedRows(confirmNewSKUs);
     // A SKU may have sold out since the preview, or may have another pre-order limit.
     const current = reference.hidden ? confirmed : await send({dry_run: 1});
     if (turn !== latest || element.hidden) return; // The user has changed or closed the preview meanwhile.
@@ -229,6 +278,8 @@ export function importer(/** @type {() => void} */ done) {
     text(fate, fateOf(s));
     fate.className = '';
     go.hidden = opening.hidden = meaning.hidden = shipments.element.hidden = true;
+    edits.reset();
+    similar.reset();
     arrival.show(false);
     coverage.show(false);
     objections.show([]);
@@ -243,6 +294,8 @@ export function importer(/** @type {() => void} */ done) {
   return {element, undone, plan(/** @type {File} */ chosen) {
     file = chosen;
     shipments.reset();
+    edits.reset();
+    similar.reset();
     coverage.forgetOverride();
     objections.show([]);
     wasInterrupted = false;
@@ -280,19 +333,27 @@ function warningItem(warning, setMappings) {
   return item;
 }
 
-// goods shows some new SKUs, the largest changes, and what is left out. Only a preview has setMappings.
-function goods(s, setMappings) {
+// reasonItem says why rows were rejected or skipped. If setMappings is set, a button accepts the rows of an earlier release's export.
+function reasonItem(reason, setMappings) {
+  const prefix = `${linesOf(reason)}${reason.outcome === 'skipped' ? ' (skipped)' : ''}: `;
+  const mappings = setMappings && mappingsWithoutBaseline(reason);
+  if (!mappings) return el('li', {}, prefix, withAdvice(reason.detail, reason));
+  return el('li', {}, prefix, withoutOverride(reason.detail), ' ', el('button', {type: 'button', onclick: () => setMappings(mappings)}, 'Apply all filled cells'));
+}
+
+// goods shows some new SKUs, the largest changes, and what is left out. Only a preview has the second argument.
+function goods(s, {setMappings, allRows, isExport} = {}) {
   const rest = s.changed + (s.partly_applied ?? 0) - s.changes.length;
   const rows = [
-    ...s.new.map((n) => [n.sku, n.name ?? '', initialStock(n), rulesInWords(n.rules), status('New', -n.units)]),
-    ...s.changes.map((c) => [c.sku, '', c.before === c.after ? count(c.after) : `${count(c.before)} → ${count(c.after)}`, rulesInWords(c.rules), status('Updated', c.shortfall)]),
+    ...s.new.map((n) => [n.sku, n.name ?? '', initialStock(n), describeRules(n.rules), status('New', -n.units)]),
+    ...s.changes.map((c) => [c.sku, '', c.before === c.after ? count(c.after) : `${count(c.before)} → ${count(c.after)}`, describeRules(c.rules), status('Updated', c.shortfall)]),
   ];
   const notes = [
     s.created > s.new.length && `Showing ${count(s.new.length)} of ${units(s.created, 'new SKU')} (${units(s.units)} in total): the first rows, the highest quantities and any rare forms of SKU.`, rest > 0 && `Not shown: ${units(rest, 'SKU')} with smaller changes.`,
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
     s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);
-  const isAsked = (reason) => isShippingUnknown(reason) || isObjection(reason) || isOnDayOfCount(reason) || isEmptyCount(reason) || (lacksCountTime(reason) && s.changed + s.same === 0) || (lacksMeaning(s) && isExistingSKU(reason));
+  const isAsked = (reason) => isShippingUnknown(reason) || isObjection(reason) || isOnDayOfCount(reason) || isEmptyCount(reason) || lacksCountColumn(s, reason) || (lacksCountTime(reason) && (isExport || s.changed + s.same === 0)) || (lacksMeaning(s) && isExistingSKU(reason));
   const reasons = s.reasons.filter((reason) => !s.dry_run || !isAsked(reason)); // A preview asks about these rows instead.
   const shortfall = shortfallOf(s);
   const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code) && w !== shortfall), s.cannot_undo && {detail: s.cannot_undo}].filter(Boolean);
@@ -302,8 +363,9 @@ function goods(s, setMappings) {
     countDifferenceNotice(s),
     rows.length && el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'SKUs in the file'}, el('table.goods', {},
       el('thead', {}, el('tr', {}, ...['SKU', 'Name', 'Units', 'Policy', 'Status'].map((t) => el('th', {scope: 'col'}, t)))), el('tbody', {}, ...rows.map((r) => el('tr', {}, ...r.map((cell) => el('td', {}, cell))))))),
-    reasons.length && el(reasons.some((r) => r.outcome === 'refused') ? 'ul.wrong.notice.critical' : 'ul.wrong.notice', {}, ...reasons.map((r) => el('li', {}, `${linesOf(r)}${r.outcome === 'skipped' ? ' (skipped)' : ''}: ${withAdvice(r.detail, r)}`))),
+    reasons.length && el(reasons.some((r) => r.outcome === 'refused') ? 'ul.wrong.notice.critical' : 'ul.wrong.notice', {}, ...reasons.map((r) => reasonItem(r, setMappings))),
     notes.length && el('p.note', {}, notes.join(' ')),
+    s.created + s.changed + s.refused + s.skipped > 0 && allRows && el('p', {}, allRows),
   ].filter(Boolean);
 }
 

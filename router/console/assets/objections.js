@@ -2,7 +2,12 @@
 // The server's objections to a change. Each objection has a checkbox that overrides it. The console has no rules of its own.
 import {el} from './ui.js';
 
-/** @typedef {{code: string, detail: string}} Objection */
+/**
+ * @typedef {object} Objection
+ * @property {string} code
+ * @property {string} detail
+ * @property {{element: HTMLElement, contents: string}} [list] shows what an override covers.
+ */
 
 const OVERRIDE_LABELS = new Map([
   ['start-in-past', 'Use the past start anyway'],
@@ -13,7 +18,8 @@ const OVERRIDE_LABELS = new Map([
   ['may-be-counted', 'Add these units anyway'],
   ['count-creates-sku', 'Create the unknown SKUs'],
   ['similar-sku', 'Create separate SKUs'],
-  ['changed-since-export', 'Overwrite the later changes'],
+  ['changed-since-export', 'Overwrite the current values with those in your file'],
+  ['emptied-start', 'Remove the start or the draw anyway'],
 ]);
 
 const labelOf = (/** @type {Objection} */ {code}) => OVERRIDE_LABELS.get(code) ?? 'Continue anyway';
@@ -32,6 +38,7 @@ function objectionRow(/** @type {Objection} */ objection) {
   const box = el('input', {type: 'checkbox', value: objection.code});
   const element = el('div.objection.notice.warning', {role: 'group', ariaLabel: objection.detail},
     el('p', {}, objection.detail),
+    objection.list?.element,
     el('label', {}, box, labelOf(objection)));
   return {objection, box, element};
 }
@@ -46,7 +53,8 @@ export function objectionList() {
   // show replaces the list. An objection stays checked only if its text is the same, because the user has agreed to that text.
   function show(/** @type {Objection[]} */ objections = []) {
     const shown = rows;
-    const shownRow = (/** @type {Objection} */ {code, detail}) => shown.find(({objection}) => objection.code === code && objection.detail === detail);
+    const shownRow = (/** @type {Objection} */ {code, detail, list}) =>
+      shown.find(({objection}) => objection.code === code && objection.detail === detail && objection.list?.contents === list?.contents);
     rows = objections.map((objection) => shownRow(objection) ?? objectionRow(objection));
     element.hidden = rows.length === 0;
     const isSame = rows.length === shown.length && rows.every((row, i) => row === shown[i]);

@@ -1,19 +1,28 @@
-// How a file is read, and the choice of another reading. What was chosen is kept for the next file with the same headings.
+// How a file is read, and the choice of another reading. Choices about the layout are kept for the next file with the same headings.
 import {el} from './ui.js';
+import {encodingGroups} from './encodings.js';
 import {importQuestions, isQuestion} from './import-questions.js';
+import {storeQuestion} from './import-stores.js';
 import {POLICY_LABELS} from './policy-fields.js';
 
 const FIELDS = {
   '': 'Ignore', sku: 'SKU', name: 'Name', on_hand: 'On hand', available: 'Available', stock: 'Quantity', reserved: 'Reserved or committed', unsellable: 'Unsellable',
   place: 'Location', condition: 'Condition', tracked: 'Tracked (yes or no)', untracked: 'Never sells out (yes or no)', happened_at: 'Happened at (restock)', ...POLICY_LABELS,
 };
-const ADDED = ['on_hand', 'available', 'stock', 'reserved', 'unsellable', 'place', 'condition']; // several columns can have these
+const ADDED = ['sku', 'on_hand', 'available', 'stock', 'reserved', 'unsellable', 'place', 'condition']; // several columns can have these
 const PARTS = {
   encoding: 'Encoding', separator: 'Delimiter', sheet: 'Sheet', heading: 'Header row', columns: 'Columns', decimal: 'Decimal separator', dates: 'Date format', time_zone: 'Time zone',
   rows: 'Multiple rows for one SKU', skip: 'Rows to skip', sums: 'Rows that look like totals',
 };
 const VALUES = {add: 'Add up the rows', first: 'Use the first row', dmy: 'Day first', mdy: 'Month first', skip: 'Skip these rows', goods: 'Import as SKUs'};
-const KEPT = ['encoding', 'separator', 'sheet', 'heading', 'columns', 'decimal', 'dates', 'time_zone', 'skip']; // Repeated rows can mean something else in the next file.
+const LAYOUT = ['encoding', 'separator', 'sheet', 'heading', 'columns', 'decimal', 'dates', 'time_zone'];
+
+// layoutOf omits the answers about a file's rows, because the same rows can mean something else in the next file. The mapping
+// "exported_policy=" is such an answer, because it lets the rows of an old export overwrite later changes.
+function layoutOf(settings) {
+  const columns = settings.columns?.split(',').filter((mapping) => mapping !== 'exported_policy=').join(',');
+  return Object.fromEntries(Object.entries({...settings, columns}).filter(([name, value]) => value && LAYOUT.includes(name)));
+}
 
 const sheetsOf = (r) => r.parts?.find((p) => p.parameter === 'sheet' && p.asked)?.options.map((o) => o.value) ?? []; // with a new one it asks again
 const formOf = (r) => `reading ${JSON.stringify([...r.columns.map((c) => c.heading), ...sheetsOf(r)])}`;
@@ -45,13 +54,18 @@ export function reading(/** @type {() => void} */ changed) {
   const element = el('details.reading', {}, summary, body);
   const choose = (name, value) => { chosen[name] = value; changed(); };
   const pairs = () => [...new Set(chosen.columns?.split(/,(?=[a-z_]+=)/).filter(Boolean))];
-  const questions = importQuestions((parameter, value, previous) => {
+  const questions = importQuestions((parameter, {value, settings}, previous) => {
+    if (settings) {
+      Object.assign(chosen, settings);
+      changed();
+      return;
+    }
     if (parameter === 'skip') {
       choose(parameter, replaceInList(chosen.skip, previous, value));
       return;
     }
     const otherMappings = parameter === 'columns' ? pairs().filter((p) => !`,${previous},`.includes(`,${p},`)) : [];
-    choose(parameter, [...otherMappings, value].join(','));
+    choose(parameter, [...otherMappings, value].filter(Boolean).join(','));
   });
 
   // point says what a column is for. The others keep what they are for, unless only one can be for that.
@@ -85,8 +99,9 @@ export function reading(/** @type {() => void} */ changed) {
       questions.forget(name); // The new value replaces any earlier answer.
       choose(name, e.target.value);
     };
-    return el('select', {name, onchange},
-      p.asked ? el('option', {value: '', disabled: true, selected: true}, 'Select…') : null, ...all.map((o) => el('option', {value: o.value, selected: !p.asked && o.value === value}, said(o))));
+    const selected = p.asked ? null : value;
+    const choices = name === 'encoding' ? encodingGroups(all, selected) : all.map((o) => el('option', {value: o.value, selected: o.value === selected}, said(o)));
+    return el('select', {name, onchange}, p.asked ? el('option', {value: '', disabled: true, selected: true}, 'Select…') : null, ...choices);
   };
   const part = (p) => el(p.parameter === 'skip' ? 'div.field' : 'label.field', {}, el('span', {}, PARTS[p.parameter]), control(p),
     el(p.asked ? 'small.bad' : 'small.note', {}, p.parameter === 'time_zone' && !chosen.time_zone ? 'Your browser’s time zone' : p.reason));
@@ -105,17 +120,19 @@ export function reading(/** @type {() => void} */ changed) {
     // recall takes what was chosen for such a file before, once, and tells whether there is something.
     recall(r) {
       if (form || !r?.columns) return false;
-      chosen = JSON.parse(localStorage.getItem(form = formOf(r))) ?? {};
-      delete chosen.rows; // An earlier release has saved this answer.
+      form = formOf(r);
+      chosen = layoutOf(JSON.parse(localStorage.getItem(form)) ?? {}); // An earlier release has saved other answers too.
       const now = Object.fromEntries((r.parts ?? []).map((p) => [p.parameter, p]));
       if (!now.encoding?.asked) delete chosen.encoding; // the file is UTF-8
       for (const name of ['decimal', 'dates']) if (now[name] && !now[name].asked) delete chosen[name];
       if (!now.sheet?.options.some((o) => o.value === chosen.sheet)) delete chosen.sheet;
-      if (chosen.skip) chosen.skip = joined([...listed(chosen.skip), ...listed(now.skip?.value ?? '')]);
       kept = Object.keys(chosen).length > 0;
       return kept;
     },
-    keep() { localStorage.setItem(form, JSON.stringify(chosen, KEPT)); },
+    keep() { localStorage.setItem(form, JSON.stringify(layoutOf(chosen))); },
+
+    // storeQuestion returns the question that replaces the error of a file with locations, or null.
+    storeQuestion: (problem) => storeQuestion(problem, chosen.columns ?? ''),
 
     show(r, open) {
       questions.show(r?.parts ?? []);

@@ -278,8 +278,9 @@ let dialogCount = 0; // A dialog can open above another one, so each heading nee
 // ask opens a dialog with fields. When it is sent, done gets the values by name; what it refuses shows
 // in the dialog, which then stays open. danger marks an action that destroys something or affects buyers at once.
 // alternative is a second, riskier answer: {label, choose}. Without send, the dialog can only be closed. ask returns the dialog.
-/** @param {{title: string, text?: string, fields?: (Node | null)[], send?: string, danger?: boolean, done: (values: any) => unknown, alternative?: {label: string, choose: () => void}}} options */
-export function ask({title, text: why, fields = [], send, danger = false, done, alternative}) {
+// hasCancel is false if the main button itself changes nothing.
+/** @param {{title: string, text?: string, fields?: (Node | null)[], send?: string, danger?: boolean, done: (values: any) => unknown, alternative?: {label: string, choose: () => void}, hasCancel?: boolean}} options */
+export function ask({title, text: why, fields = [], send, danger = false, done, alternative, hasCancel = true}) {
   const headingID = `asked-${++dialogCount}`;
   const alternativeButton = alternative ? el('button.danger', {type: 'button', onclick: () => attempt(button, () => {
     alternative.choose();
@@ -287,6 +288,7 @@ export function ask({title, text: why, fields = [], send, danger = false, done, 
   })}, alternative.label) : null;
   const wrong = el('p.bad', {role: 'alert'});
   const button = el(danger ? 'button.main.danger' : 'button.main', {}, send);
+  const cancel = el('button', {type: 'button', autofocus: danger, onclick: () => dialog.close()}, send ? 'Cancel' : 'Close');
   const form = el('form', {onsubmit(event) {
     event.preventDefault();
     attempt(button, async () => {
@@ -297,7 +299,7 @@ export function ask({title, text: why, fields = [], send, danger = false, done, 
       button.scrollIntoView({block: 'nearest'}); // The message is above the button, and may have pushed it out of view.
     });
   }}, el('h2', {id: headingID}, title), why ? el('p.note', {}, why) : null, ...fields, wrong,
-  el('p.actions', {}, send ? button : null, alternativeButton, el('button', {type: 'button', autofocus: danger, onclick: () => dialog.close()}, send ? 'Cancel' : 'Close')));
+  el('p.actions', {}, send ? button : null, alternativeButton, hasCancel ? cancel : null));
   const dialog = el('dialog', {'aria-labelledby': headingID, onclose: () => dialog.remove()}, form);
   document.body.append(dialog);
   dialog.showModal();

@@ -57,12 +57,17 @@ function controlsOf(/** @type {Hinted} */ {hint}) {
 // needsFileSettings reports whether the user resolves an error under “File settings”.
 export const needsFileSettings = (/** @type {Hinted} */ error) => controlsOf(error).includes(FILE_SETTINGS);
 
-// withoutOverride removes the API's advice on overriding an objection, for which the console has a checkbox.
-export const withoutOverride = (/** @type {string} */ message) => message.replace(/ If the change is intended, allow [a-z,-]+\./, '');
+// withoutOverride removes the API's advice on overriding a rejection, for which the console has a checkbox or a button.
+export const withoutOverride = (/** @type {string} */ message) =>
+  message.replace(/ If the change is intended, allow [a-z,-]+\.| with columns=exported_policy=/, '');
 
 // hintsAt reports whether the hint of an error or a warning names a parameter.
 export const hintsAt = (/** @type {Hinted | undefined} */ error, /** @type {string} */ parameter) =>
   Boolean(error?.hint?.options.some(({name}) => name === parameter));
+
+// hintValue returns the value that the hint of an error or a warning proposes for a parameter, if any.
+export const hintValue = (/** @type {Hinted | undefined} */ error, /** @type {string} */ parameter) =>
+  error?.hint?.options.find(({name}) => name === parameter)?.value;
 
 // withAdvice returns the message of an error or a warning, followed by the controls that resolve it.
 export function withAdvice(/** @type {string} */ message, /** @type {Hinted} */ error) {
