@@ -159,13 +159,13 @@ func (b *browser) downloadAllRows() string {
 
 func (b *browser) checkAllRows() {
 	var file strings.Builder
-	file.WriteString("sku,name,on_hand\n000417,<b>&,1\n@SUM(A1),,1\n")
+	file.WriteString("sku,on_hand\n000417,1\n@SUM(A1),1\n<b>&,1\n")
 	for i := range 150 {
-		fmt.Fprintf(&file, "row-%03d,,%d\n", i, i+1)
+		fmt.Fprintf(&file, "row-%03d,%d\n", i, i+1)
 	}
-	b.uploadFile("long.csv", file.String()+"bad-a,,many\nbad-b,,few\n")
+	b.uploadFile("long.csv", file.String()+"bad-a,many\nbad-b,few\n")
 	b.clickButton("Show all rows")
-	b.waitForText("1 to 100 of 154")
+	b.waitForText("1 to 100 of 155")
 	b.checkViewModes("import-all-rows")
 	b.clickButton("Next")
 	b.waitForText("row-149")
@@ -173,7 +173,7 @@ func (b *browser) checkAllRows() {
 	b.waitForTexts("dialog td:nth-child(2)", "bad-a", "bad-b")
 	b.waitForText(`Column on_hand is "few"`)
 	sheet := b.downloadAllRows()
-	for _, text := range []string{"000417", "@SUM(A1)", "Name: &#60;b&#62;&#38;", "row-149", "bad-b"} {
+	for _, text := range []string{"000417", "@SUM(A1)", "&#60;b&#62;&#38;", "row-149", "bad-b"} {
 		if !strings.Contains(sheet, `<t xml:space="preserve">`+text+"</t>") {
 			b.t.Errorf("the download has no text cell %q", text)
 		}
@@ -206,6 +206,7 @@ func (b *browser) checkRowAnswersAreNotSaved() {
 
 func (b *browser) checkOneSKUPerStore() {
 	b.uploadFile("stores.csv", "Item,Store,On hand\nkettle,S001,5\nkettle,S002,7\n")
+	b.setImportOption("column0", "sku")
 	b.expectOnlyQuestion("One SKU per location, such as S001:kettle")
 	b.checkViewModes("import-stores")
 	b.click(".questions [value=add]")
