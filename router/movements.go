@@ -38,6 +38,7 @@ func (m *Movement) mayCauseShortfall() bool {
 	return m.Adjust != nil && m.Adjust.AllowNegative && m.Adjust.Delta < 0 || m.Move != nil && m.Move.HappenedAt != 0
 }
 
+// addsUnits reports whether any SKU gets units, which includes the target of a move.
 func (m *Movement) addsUnits() bool { return m.Adjust == nil || m.Adjust.Delta > 0 }
 
 // RecordMovement records one movement, and waits until buyers see its effect. Besides the errors of Apply, it can return a
@@ -48,7 +49,7 @@ func (r *Router) RecordMovement(ctx context.Context, m *Movement) (SKUChangeResu
 	switch {
 	case outcome.Err != nil:
 	case m.mayCauseShortfall():
-		outcome.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(m.SKU), outcome.internalPolicyVersion)
+		r.awaitShortfall(ctx, &outcome)
 	case m.addsUnits():
 		waitForReusedReadsToExpire(ctx)
 	}
@@ -65,11 +66,18 @@ func (r *Router) RecordMovements(ctx context.Context, movements []Movement) []Mo
 		}
 	}
 	_ = InParallel(len(short), len(short), func(i int) error {
-		short[i].Effect = r.awaitPolicyVersion(ctx, allocator.SKU(short[i].SKU), short[i].internalPolicyVersion)
+		r.awaitShortfall(ctx, short[i])
 		return nil
 	})
 	waitForReusedReadsToExpire(ctx)
 	return outcomes
+}
+
+// awaitShortfall waits until all shards know about the shortfall that a movement may have caused.
+func (r *Router) awaitShortfall(ctx context.Context, o *MovementOutcome) {
+	effect := r.awaitPolicyVersion(ctx, allocator.SKU(o.SKU), o.internalPolicyVersion)
+	effect.Warning = o.Warning
+	o.Effect = effect
 }
 
 // applyMovements applies movements concurrently, and returns their outcomes in the same order.

@@ -61,7 +61,7 @@ export function importer(/** @type {() => void} */ done) {
   const back = el('button', {type: 'button', hidden: true, onclick: () => undoImport(applied.id, `Imported ${file.name}.`)}, 'Undo import');
   const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy));
   const shipments = countShipments(() => look());
-  const arrival = movementTimeQuestion('When did the units arrive?', () => look());
+  const arrival = movementTimeQuestion('When did the units arrive?', () => look(), 'Leave this empty if that was just now, or if the file has a column “Happened at”.');
   const coverage = countCoverage(() => look());
   const objections = objectionList();
   const similar = similarSKUs();
@@ -120,7 +120,9 @@ export function importer(/** @type {() => void} */ done) {
     const answer = arrivalAnswer();
     if (typeof answer === 'string') return answer;
     const onDayOfCount = s?.reasons.find(isOnDayOfCount);
-    return onDayOfCount ? arrival.askSameDay(onDayOfCount.detail) : '';
+    if (onDayOfCount) return arrival.askSameDay(onDayOfCount.detail);
+    if (s && !answer.same_day) arrival.forgetSameDay();
+    return '';
   };
 
   // showObjections lists the objections to rows, apart from those that have their own question.
@@ -208,7 +210,8 @@ export function importer(/** @type {() => void} */ done) {
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
     const doubts = read.questions.obstacle();
     const arrivalQuestion = askAboutArrival(s);
-    const unanswered = [shipments.update(s, !counted.hidden), askAboutQuantities(s), coverage.update(s && edits.isExport() ? {...s, omitted: 0} : s), arrivalQuestion].find(Boolean);
+    const coverageQuestion = coverage.update(s && edits.isExport() ? {...s, omitted: 0} : s); // An export is often a part of the catalog.
+    const unanswered = [coverageQuestion, shipments.update(s, !counted.hidden), askAboutQuantities(s), arrivalQuestion].find(Boolean);
     const overwrites = overrides().includes(CONFLICT);
     showObjections(s, Boolean(arrivalQuestion), s?.conflicts);
     if (overwrites && !overrides().includes(CONFLICT)) { await look(); return; } // The user has agreed to other conflicts.
