@@ -39,7 +39,8 @@ const (
 	ObjectionEmptiesCatalog = "empties-catalog"
 	// ObjectionSimilarSKU means that an imported new SKU differs from an existing one only in case or in leading zeros.
 	ObjectionSimilarSKU = "similar-sku"
-	// ObjectionChangedSinceExport means that a row of an export edits a field that has got another value since the export.
+	// ObjectionChangedSinceExport means that a row of an export edits a field that has got another value since the export,
+	// or that its SKU no longer exists.
 	ObjectionChangedSinceExport = "changed-since-export"
 	// ObjectionEmptiedStart means that an emptied cell of an export removes a start or a draw for which buyers are waiting.
 	ObjectionEmptiedStart = "emptied-start"

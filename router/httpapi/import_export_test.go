@@ -256,6 +256,8 @@ func TestUnusualEditsOfExport(t *testing.T) {
 			{"a partial sort in a count", countNow, export.with("sku", "cup", "on_hand", "4"), "invalid-request"},
 			{"a copied row", update, export.with("sku", "jug", "name", "Jug"), "created"},
 			{"a repeated copy", update, export.with("sku", "jug", "name", "Jug"), "same"},
+			{"new components", preview, export.with("components", `[{"sku":"cup","quantity":1}]`), "sku-has-components"},
+			{"two names", update + "&rows=add", append(export.without(), export.with("name", "Cup")[1]), "invalid-request"},
 			{"an unedited old export", update, old, "same"},
 			{"an emptied cell in an old export", update, old.with("draw_seconds", ""), "same"},
 			{"a policy in an old export", update, old.with("low_at", "2"), "invalid-request"},
@@ -272,6 +274,39 @@ func TestUnusualEditsOfExport(t *testing.T) {
 			t.Errorf("the copied row has the metadata %s, want its own name and the copied size", got)
 		}
 	})
+}
+
+func TestExportDoesNotRestoreDeletedSKU(t *testing.T) {
+	inBothWays(t, func(t *testing.T, h *harness, send func(query, file string) string) {
+		h.do("PUT", "/v1/skus/cup", `{"on_hand":0}`).wantStatus(http.StatusCreated)
+		file := h.exportSheet("cup").String()
+		h.do("POST", "/v1/skus/cup/pause", "").wantStatus(http.StatusOK)
+		h.do("DELETE", "/v1/skus/cup", "").wantStatus(http.StatusNoContent)
+		for _, c := range [][2]string{
+			{"existing=policy", "changed-since-export"},
+			{"existing=policy&allow=changed-since-export&dry_run=1", "created"},
+			{"", "created"},
+		} {
+			if got := send(c[0], file); got != c[1] {
+				t.Errorf("with %q, the outcome is %q, want %q", c[0], got, c[1])
+			}
+		}
+	})
+}
+
+func TestPreviewShowsChangedMembersOfMetadata(t *testing.T) {
+	h := newHarness(t)
+	h.do("PATCH", "/v1/skus/mug", `{"metadata":{"name":"Mug","size":"L","box":{"h":1,"w":2}}}`).wantStatus(http.StatusOK)
+	export := h.exportSheet("mug")
+	for want, file := range map[api.MergePatch]sheet{
+		`{"metadata":{"box":null,"size":null}}`: export.with("metadata", ""),
+		`{"metadata":{"name":null}}`:            export.with("name", ""),
+		`{"metadata":{"box":{"w":null}}}`:       export.with("metadata", `{"name":"Mug","size":"L","box":{"h":1}}`),
+	} {
+		if got := h.importRows("existing=policy&dry_run=1", file.String())[0].Rules; got != want {
+			t.Errorf("the rules are %s, want %s", got, want)
+		}
+	}
 }
 
 func TestRowUsesSimilarSKU(t *testing.T) {

@@ -30,6 +30,7 @@ func (im *Import) change(row *stockfile.Row, s *step, similarSKUs map[string]str
 	}
 	if s.current == nil {
 		source.SimilarSKU = similarSKUs[foldSKU(row.SKU)]
+		source.IsGoneSinceExport = im.UpdatesPolicies && row.Exported != nil && row.Exported.SKU == row.SKU
 		c.InitialUnits = s.After // It includes a restock, which no count can precede.
 		return c
 	}

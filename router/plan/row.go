@@ -21,6 +21,8 @@ type Row struct {
 	MayUseSimilarSKU bool
 	Zone             *time.Location // The time zone of the file.
 	Conflicts        []Conflict
+	// IsGoneSinceExport reports that the import applies the edits of an export, which had the row's SKU although it does not exist now.
+	IsGoneSinceExport bool
 	// EmptiesSchedule reports that the row removes a start or a draw, because someone has emptied its cell in an export.
 	EmptiesSchedule bool
 	// SetsBackorderLimit reports that the import applies the row's backorder limit, even if the SKU already has that limit.
@@ -56,6 +58,10 @@ func (p *Plan) objectToRow(row *Row) {
 	if p.Before == nil && row.IsCount {
 		p.Object(api.ObjectionCountCreatesSKU, "SKU %s does not exist, so the count would create it and put its units on sale. "+
 			"If its name is mistyped, correct it.", sku)
+	}
+	if row.IsGoneSinceExport && !row.IsCount {
+		p.Object(api.ObjectionChangedSinceExport, "SKU %s is in the export but does not exist now, so the row would create it and "+
+			"put its units on sale. If someone has deleted the SKU, delete the row.", sku)
 	}
 	if z := row.Zeros; z != nil && z.Omitted > maxUnquestionedZeros && 2*z.Omitted > z.Stocked {
 		p.Object(api.ObjectionEmptiesCatalog, "The file omits %s of the %s SKUs that have available units, and would set them to 0. "+

@@ -43,6 +43,38 @@ func Diff(from, to *api.PatchSKURequest) api.MergePatch {
 	return api.MergePatch("{" + string(patch[1:]) + "}")
 }
 
+// DiffWithMembers is like Diff, which has the whole new metadata. It has only the members that change, with null for a removed one.
+func DiffWithMembers(from, to api.PatchSKURequest) api.MergePatch {
+	if !bytes.Equal(from.Metadata, to.Metadata) {
+		to.Metadata = diffObjects(from.Metadata, to.Metadata)
+		from.Metadata = nil
+	}
+	return Diff(&from, &to)
+}
+
+// diffObjects returns the merge patch between two different JSON values in canonical form. An empty value is an empty object.
+func diffObjects(from, to json.RawMessage) json.RawMessage {
+	before, after := map[string]json.RawMessage{}, map[string]json.RawMessage{}
+	isObject := func(value json.RawMessage, members *map[string]json.RawMessage) bool {
+		return len(value) == 0 || value[0] == '{' && json.Unmarshal(value, members) == nil
+	}
+	if !isObject(from, &before) || !isObject(to, &after) {
+		return to
+	}
+	for name, was := range before {
+		switch is, exists := after[name]; {
+		case !exists:
+			after[name] = json.RawMessage("null")
+		case bytes.Equal(was, is):
+			delete(after, name)
+		default:
+			after[name] = diffObjects(was, is)
+		}
+	}
+	patch, _ := json.Marshal(after) // All values are valid JSON.
+	return patch
+}
+
 // isSame reports whether two values of a member are equal without being encoded. Other values may still have the same JSON.
 func isSame(a, b reflect.Value) bool {
 	switch {

@@ -198,6 +198,7 @@ func (r *Row) takeLinesAndName(other *Row) {
 // mergeFrom merges another row of the same SKU into r. If keepFirst is set and both rows have a quantity, it takes only
 // the line numbers and a missing name from the other row.
 func (r *Row) mergeFrom(other *Row, keepFirst bool) {
+	namesDiffer := r.Exported != nil && bothSetAndDifferent(r.Name, other.Name) // One of them is an edit.
 	r.takeLinesAndName(other)
 	if keepFirst && r.InitialOrRestockUnits != nil && other.InitialOrRestockUnits != nil {
 		return
@@ -226,7 +227,7 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	r.CountedFromOnHandColumn = r.CountedFromOnHandColumn && other.CountedFromOnHandColumn
 
 	policiesDiffer := r.Policy != nil && other.Policy != nil && !reflect.DeepEqual(r.Policy, other.Policy)
-	if policiesDiffer || bothSetAndDifferent(r.CountedAt, other.CountedAt) || bothSetAndDifferent(r.metadata, other.metadata) {
+	if policiesDiffer || namesDiffer || bothSetAndDifferent(r.CountedAt, other.CountedAt) || bothSetAndDifferent(r.metadata, other.metadata) {
 		r.addSKUProblem(&cellProblem{text: "whose rows have different policy fields, metadata, or count times: " +
 			"use the same values in every row"})
 	}

@@ -37,10 +37,16 @@ export function settingLabel(/** @type {string} */ name) {
 
 // describeRules says what a row sets, and which rules it removes.
 export function describeRules(/** @type {Record<string, any>} */ rules = {}) {
-  return Object.entries(rules).map(([name, value]) => {
-    if (name === 'metadata' && value?.name === null) return 'Name: removed';
-    return value === null ? `${settingLabel(name)}: removed` : rulesInWords({[name]: value});
+  return Object.entries(rules).flatMap(([name, value]) => {
+    if (value === null) return `${settingLabel(name)}: removed`;
+    return name === 'metadata' ? Object.entries(value).map(describeMember) : rulesInWords({[name]: value});
   }).join(' · ');
+}
+
+function describeMember(/** @type {[string, unknown]} */ [member, value]) {
+  const label = settingLabel(member === 'name' ? member : `metadata.${member}`);
+  if (value === null) return `${label}: removed`;
+  return `${label}: ${typeof value === 'string' ? value : JSON.stringify(value)}`;
 }
 
 function describeProblem(/** @type {Problem} */ {detail, errors = []}) {

@@ -515,7 +515,7 @@ var rejectionDefinitions = []definition{
 		detailTemplateByOp: map[string]string{
 			"put_sku": bundleConversionDetail, "patch_sku": bundleConversionDetail,
 		},
-		adviceByOp: map[string]string{"import_skus": "Change the stock of its components instead."},
+		adviceByOp: map[string]string{"import_skus": "Change the stock of its components instead. An import cannot convert an existing SKU to or from a bundle."},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "SKU is a bundle",
