@@ -63,13 +63,13 @@ func TestExportSurvivesLibreOffice(t *testing.T) {
 		// The options choose UTF-8 (76), convert everything that looks like a date or a truth value, and evaluate formulas.
 		const csvFilter = "Text - txt - csv (StarCalc):%d,34,76,1,,%d,false,true,true,false,false,0,true"
 		for _, arguments := range [][]string{
-			{"--convert-to", "xlsx", "skus.xlsx"},
+			{"--convert-to", "xlsx", "--outdir", saved, "skus.xlsx"},
 			{
 				"--infilter=" + fmt.Sprintf(csvFilter, ',', locale.language),
-				"--convert-to", "csv:" + fmt.Sprintf(csvFilter, locale.separator, locale.language), "skus.csv", "utc.csv",
+				"--convert-to", "csv:" + fmt.Sprintf(csvFilter, locale.separator, locale.language), "--outdir", saved, "skus.csv", "utc.csv",
 			},
 		} {
-			office := exec.CommandContext(t.Context(), soffice, append([]string{"-env:UserInstallation=file://" + profile, "--headless", "--outdir", saved}, arguments...)...)
+			office := exec.CommandContext(t.Context(), soffice, append([]string{"-env:UserInstallation=file://" + profile, "--headless"}, arguments...)...)
 			office.Dir = exports
 			if output, err := office.CombinedOutput(); err != nil {
 				t.Fatalf("%v failed with %v: %s", office.Args, err, output)

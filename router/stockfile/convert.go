@@ -97,7 +97,7 @@ func (t *table) cleanCells(skuColumn *column) {
 		for i, raw := range c.cells {
 			trimmed := trimSpace(raw)
 			cleaned := trimmed
-			if hasTextMarkers {
+			if hasTextMarkers && !t.wasExportedWithApostrophe(c, i, trimmed) {
 				cleaned = trimSpaceAndTextMarker(trimmed)
 			}
 			c.cells[i] = cleaned

@@ -210,6 +210,13 @@ func isSameName(cell, name string) bool {
 	return cell == name || cell == cleanName(trimSpace(name)) || cell == cleanName(trimSpaceAndTextMarker(name))
 }
 
+// wasExportedWithApostrophe reports whether a cell starts with an apostrophe that the row's exported_policy shows to be a part of
+// its text.
+func (t *table) wasExportedWithApostrophe(c *column, row int, cell string) bool {
+	return strings.HasPrefix(cell, "'") &&
+		strings.Contains(t.columnFor(ExportedPolicyField).cellOrEmpty(row), `"`+c.Field+`":`+quoteJSON(cell))
+}
+
 // unquoteJSON returns the text of a JSON string, or "" for any other value.
 func unquoteJSON(value string) string {
 	text, err := jsontext.AppendUnquote(nil, value)
