@@ -1,7 +1,7 @@
 package main
 
 // This part of the shelf test is an honest clerk. The clerk enters each document late, through a random tool, and then again.
-// The clerk knows the paperwork, the errors, the own earlier entries and whether the upgrade is finalized, but reads no SKU.
+// The clerk knows the paperwork, the errors, the earlier entries and whether the upgrade is finalized, but reads no SKU.
 // Its rules are:
 //   - The document and the error suffice to resolve every rejection.
 //   - The script for the nightly files has fixed flags, and meets no rejection. Neither does a repeated movement.
@@ -131,7 +131,7 @@ func (s *shelfSimulation) schedule(p *paper, needsJob bool, do func()) {
 	s.clerk.tasks = append(s.clerk.tasks, officeTask{isReady, do})
 }
 
-// keep puts a rejected entry aside until the cause has ended.
+// keep puts a rejected entry aside until the cause of its rejection has ended.
 func (s *shelfSimulation) keep(e *paperEntry, hasCauseEnded func() bool) {
 	isReady := func(bool) bool { return hasCauseEnded() }
 	s.clerk.tasks = append(s.clerk.tasks, officeTask{isReady, func() { s.enter(s.chooseEntry(e.paper)) }})

@@ -208,26 +208,34 @@ func (s *shelfShop) move(product *shelfProduct, units int64) paperRow {
 // cartonSize returns one of a few quantities, so that deliveries often equal each other and the initial stock.
 func (s *shelfShop) cartonSize() int64 { return pickOne[int64](s.rnd, 2, 4, 4, 6) }
 
-// addProduct puts a new product on a shelf. Its SKU is created by the first document that can do so.
+// productOrigin is the document that should create the SKU of a product. Another one may be entered first.
+type productOrigin int
+
+const (
+	fromEmptyListing productOrigin = iota
+	fromListingWithUnits
+	fromListingWithCount
+	fromCount
+	fromDeliveryNote
+	productOrigins // The number of origins.
+)
+
+// addProduct puts a new product on a shelf. Its first units may lack a delivery note, if another document has them.
 func (s *shelfShop) addProduct() {
-	store := pickOne(s.rnd, s.stores...)
-	product := &shelfProduct{sku: store.prefix + s.nextName("item"), store: store}
-	s.products = append(s.products, product)
-	s.passTime()
-	const listsEmpty, listsUnits, listsCount, counts, onlyReceives = 0, 1, 2, 3, 4
-	way := s.rnd.IntN(onlyReceives + 1)
-	if way == listsEmpty {
+	product := s.addEmptyShelf()
+	origin := productOrigin(s.rnd.IntN(int(productOrigins)))
+	if origin == fromEmptyListing {
 		s.write(listingPaper, paperRow{product: product, at: s.now}).hasNoTime = true
 	}
 	first := s.move(product, s.cartonSize())
-	if way == listsEmpty || way == onlyReceives || s.rnd.IntN(3) > 0 {
-		s.write(deliveryPaper, first).isInListing = way == listsUnits
+	if origin == fromEmptyListing || origin == fromDeliveryNote || s.rnd.IntN(3) > 0 {
+		s.write(deliveryPaper, first).isInListing = origin == fromListingWithUnits
 	}
 	s.passTime()
 	switch {
-	case way == listsUnits, way == listsCount:
-		s.write(listingPaper, s.countShelf(product)).hasNoTime = way == listsUnits
-	case way == counts && s.habit != countsNightly:
+	case origin == fromListingWithUnits, origin == fromListingWithCount:
+		s.write(listingPaper, s.countShelf(product)).hasNoTime = origin == fromListingWithUnits
+	case origin == fromCount && s.habit != countsNightly:
 		s.count([]*shelfProduct{product})
 	}
 	if s.rnd.IntN(2) == 0 {
@@ -235,9 +243,21 @@ func (s *shelfShop) addProduct() {
 	}
 }
 
-// replaceProduct adds a product, and discontinues the oldest one with its orders.
+func (s *shelfShop) addEmptyShelf() *shelfProduct {
+	s.passTime()
+	store := pickOne(s.rnd, s.stores...)
+	product := &shelfProduct{sku: store.prefix + s.nextName("item"), store: store}
+	s.products = append(s.products, product)
+	return product
+}
+
 func (s *shelfShop) replaceProduct() {
 	s.addProduct()
+	s.discontinueProduct()
+}
+
+// discontinueProduct removes the oldest product with its orders.
+func (s *shelfShop) discontinueProduct() {
 	if oldest := s.products[0]; oldest.books.isListed() {
 		isAffected := func(o *shelfOrder) bool { return o.product == oldest }
 		s.unshipped = slices.DeleteFunc(s.unshipped, isAffected)
@@ -459,8 +479,12 @@ func (s *shelfShop) countShelf(product *shelfProduct) paperRow {
 	return paperRow{product: product, units: product.units, at: s.now}
 }
 
-// countAtNight exchanges the foreign orders, and writes the ERP's file for each store.
+// countAtNight replaces the foreign orders, and writes the ERP's file for each store. Only the ERP knows some new products.
 func (s *shelfShop) countAtNight() {
+	if s.rnd.IntN(3) == 0 {
+		s.move(s.addEmptyShelf(), s.cartonSize())
+		s.discontinueProduct()
+	}
 	s.passTime()
 	for _, product := range s.products {
 		product.foreignUnits = min(product.units, pickOne[int64](s.rnd, 0, 0, 1, 2))
