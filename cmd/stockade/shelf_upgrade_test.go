@@ -103,6 +103,10 @@ func (s *shelfSimulation) finalizeUpgrade() {
 
 	s.mustRun("cluster", "upgrade", "--yes")
 	s.cluster.isBeforeUpgrade = false
+	// An idle shard adopts the new rules within a second, and previews follow the old ones until then. This write reaches every shard.
+	emptyShipment := newSKURequest("ship", sku)
+	emptyShipment.set("sold_before", formatPaperTime(s.now))
+	s.expectNoChange(sku, emptyShipment, "")
 
 	s.expectNoChange(sku, resume, "")
 	if !s.cluster.readSKU(sku).Paused {
