@@ -15,6 +15,8 @@ import (
 	"strings"
 
 	"stockade/cmd/stockade/cli"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/tests/harness/apitest"
@@ -170,7 +172,11 @@ func (s *shelfSimulation) send(r toolRequest, usesCLI bool, result any) api.Prob
 
 // runCommand is like send for a command line. A command that rejects only some rows prints its result, and fails.
 func (s *shelfSimulation) runCommand(args []string, result any) api.Problem {
-	got := runCLI(s.t, slices.Concat(args, []string{"--json", "--ops-url", "http://" + s.cluster.addrs.Ops})...)
+	var got clitest.Result
+	await.Until(s.t, "the shards respond to the command in time", func() bool { // Nothing has changed after this error.
+		got = s.tryToRun(slices.Concat(args, []string{"--json"})...)
+		return got.Stdout != "" || !strings.Contains(got.Stderr, `"code":"shard-unavailable"`)
+	})
 	if got.ExitCode == exitError && got.Stdout == "" {
 		lines := strings.Split(strings.TrimSpace(got.Stderr), "\n")
 		return s.decodeProblem(strings.Join(args, " "), []byte(lines[len(lines)-1]))
