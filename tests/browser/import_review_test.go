@@ -41,7 +41,7 @@ func (b *browser) exportWithEdits(prefix string, edits ...cellEdit) string {
 		b.t.Fatal(err)
 	}
 	for _, edit := range edits {
-		row := slices.IndexFunc(rows, func(cells []string) bool { return cells[0] == edit.sku })
+		row := slices.IndexFunc(rows, func(cells []string) bool { return strings.Trim(cells[0], `="`) == edit.sku })
 		rows[row][slices.Index(rows[0], edit.heading)] = edit.value
 	}
 	var edited strings.Builder
