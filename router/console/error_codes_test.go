@@ -16,7 +16,7 @@ var (
 	// word is found in a comparison or a list of codes.
 	possibleCodes = regexp.MustCompile(`'[a-z]+(-[a-z]+)+'|\bcode [!=]== '\w+'|\bcodes: \[.*?\]`)
 	// notCodes matches the hyphenated strings that have another purpose.
-	notCodes = regexp.MustCompile(`^(aria-.*|as-.*|audit-log|data-label|data-sku|datetime-local|no-store|not-bundles|own-stock|pre-order|sign-in|token-refused)$`)
+	notCodes = regexp.MustCompile(`^(aria-.*|as-.*|audit-log|data-label|data-sku|datetime-local|euc-kr|no-store|not-bundles|own-stock|pre-order|sign-in|token-refused)$`)
 )
 
 // otherCodes are sent by the server, but not as errors.

@@ -36,6 +36,7 @@ func (b *browser) checkSimilarNewSKU() {
 	b.startCreatingSKU("MUG-BLUE")
 	b.clickButton("Create")
 	b.waitForObjection("similar-sku", "mug-blue")
+	b.waitFor(`!document.querySelector('.objection').textContent.includes('allow')`)
 	b.screenshotViewport("light-similar-sku")
 	b.waitForSKUCount("search=mug-blue", 1)
 	b.allow("similar-sku")

@@ -16,6 +16,7 @@ import {POLICY_LABELS} from './policy-fields.js';
 import {stopButton} from './sales.js';
 import {skuSelection} from './selection.js';
 import {hasRole} from './who.js';
+import {withoutOverride} from './wording.js';
 
 const PAGE = 100; // rows, until more are asked for
 const RECOUNT = 30_000; // milliseconds after which all pages are counted again
@@ -126,7 +127,8 @@ export function skus() {
 async function confirmSpelling(sku) {
   const headers = {...LONG_TIMEOUT, 'Content-Type': 'application/x-ndjson'};
   const {reasons} = await json('POST', 'v1/skus/import?dry_run=1', {headers, body: `${JSON.stringify({sku, on_hand: 0})}\n`});
-  await confirmCheck({objections: reasons.filter(({code}) => code === 'similar-sku')});
+  const nearMatches = reasons.filter(({code}) => code === 'similar-sku');
+  await confirmCheck({objections: nearMatches.map(({code, detail}) => ({code, detail: withoutOverride(detail)}))});
 }
 
 // create asks for a new SKU.
