@@ -23,7 +23,7 @@ var (
 func TestReenterRestoresDatedStock(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	file, backup := filepath.Join(t.TempDir(), "events.jsonl"), filepath.Join(t.TempDir(), "backup")
-	hoursAgo := func(n time.Duration) string { return api.TimeOf(time.Now().Add(-n * time.Hour)).String() }
+	hoursAgo := func(n int) string { return api.TimeOf(time.Now().Add(-time.Duration(n) * time.Hour)).String() }
 	countedAt, late := " --counted-at "+hoursAgo(1), " --happened-at "+hoursAgo(2)
 	clerk := stockClerk{t, useNewDevCluster(t).addrs.Ops}
 	expectPrinted(t, runCLI(t, "cluster", "split", "--to", "2", "--yes"), exitOK)

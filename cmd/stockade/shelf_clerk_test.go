@@ -124,7 +124,7 @@ func (s *shelfSimulation) collectPaperwork(shop *shelfShop) {
 // needsJob means that the task needs the stored data of a bulk change or an import.
 func (s *shelfSimulation) schedule(p *paper, needsJob bool, do func()) {
 	deadline := p.rows[0].at.Truncate(shiftDuration).Add(shiftDuration + maxPaperDelay)
-	due := s.now.Add(pickOne[time.Duration](s.rnd, 0, 0, 0, 1, 1, 2, 3, 5) * shiftDuration)
+	due := s.now.Add(time.Duration(pickOne(s.rnd, 0, 0, 0, 1, 1, 2, 3, 5)) * shiftDuration)
 	isReady := func(isClosing bool) bool {
 		return isClosing || needsJob && s.clerk.expectsRestore || !s.now.Before(due) || !s.now.Before(deadline)
 	}
