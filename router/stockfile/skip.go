@@ -1,7 +1,6 @@
 package stockfile
 
 import (
-	"cmp"
 	"encoding/csv"
 	"fmt"
 	"regexp"
@@ -76,7 +75,10 @@ func (t *table) skipRowsByLabel() {
 			skipped = append(skipped, quoteCSV(label))
 		}
 	}
-	part.Value = cmp.Or(strings.Join(skipped, ","), "none")
+	part.Value = strings.Join(skipped, ",")
+	if skipped == nil {
+		part.Value, part.Reason = "none", "no row is skipped for its location or condition"
+	}
 	t.Reading.Parts = append(t.Reading.Parts, part)
 }
 

@@ -40,6 +40,8 @@ func (im *importer) listRows() error {
 			}
 		case r.Line == 0:
 			fmt.Fprintf(w, "omitted, %s: %s\n", r.SKU, formatRowResult(r))
+		case r.SKU == "":
+			fmt.Fprintf(w, "line %d: %s\n", r.Line, formatRowResult(r))
 		default:
 			fmt.Fprintf(w, "line %d, %s: %s\n", r.Line, r.SKU, formatRowResult(r))
 		}
