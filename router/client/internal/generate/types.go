@@ -93,7 +93,7 @@ func (api *spec) Types() ([]namedType, error) {
 			visit(f.Schema)
 		}
 	}
-	visit(&schema{Ref: "/Problem"})
+	visit(&schema{Ref: "#/components/schemas/Problem"})
 	for _, op := range operations {
 		visit(op.Response)
 		for _, f := range op.Fields {
