@@ -29,7 +29,7 @@ var oppositeByWrite = map[string]string{
 	"cancel": reserveCup, "release": reserveCup, "cancel_key": reserveCup,
 	"exchange": reserveCup, "return": reserveCup, "reset_buyer": reserveCup, "reset_buyers": reserveCup,
 	"ship": voidShipment, "actions_batch": voidShipment, "ship_sku": voidShipment,
-	"restock": removeCup, "adjust": addCup, "move": addCup, "count": removeCup, "counts_batch": removeCup,
+	"restock": removeCup, "adjust": addCup, "move": addCup, "count": removeCup, "counts_batch": removeCup, "movements_batch": removeCup,
 	"pause": resumeCup, "change_skus": resumeCup, "resume": pauseAgain, "undo_change": pauseAgain,
 
 	"change":          `POST /v1/reservations/$open/change {"reference":"newer"}`,
