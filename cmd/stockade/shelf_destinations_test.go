@@ -42,7 +42,7 @@ type loadBalancer struct {
 
 func startLoadBalancer(t *testing.T) *loadBalancer {
 	b := new(loadBalancer)
-	b.Server = httptest.NewServer(&httputil.ReverseProxy{
+	b.Server = httptest.NewServer(bufferRequests(&httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "http", Host: b.node.Load().(string)})
 			if token, isSet := b.token.Load().(string); isSet && r.In.Header.Get("Authorization") == "" {
@@ -50,7 +50,7 @@ func startLoadBalancer(t *testing.T) *loadBalancer {
 			}
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
-	})
+	}))
 	t.Cleanup(b.Close)
 	return b
 }

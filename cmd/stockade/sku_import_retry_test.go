@@ -22,7 +22,7 @@ import (
 func TestImportRetryAppliesNoRowTwice(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	addrs := startCLI(t, clitest.WithFreePortFlags("dev")...).addrs
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addrs.Ops})
+	proxy := bufferRequests(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addrs.Ops}))
 	for _, c := range []struct {
 		sku, file, flags string
 		wantAvailable    int64

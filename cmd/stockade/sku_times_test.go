@@ -50,7 +50,7 @@ func (c stockClerk) expectOnHand(name string, want int64) {
 
 // startProxyForBatches returns the address of a proxy that rejects the upload of a whole file.
 func startProxyForBatches(t *testing.T, opsAddr string) string {
-	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: opsAddr})
+	forward := bufferRequests(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: opsAddr}))
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Content-Type") == "application/octet-stream" {
 			rejectUpload(w, r)

@@ -36,8 +36,10 @@ const skuListReady = `/SKUs?\b/.test(document.querySelector('.finder .note')?.te
 // fill sets the value of a control, and dispatches the events that typing would.
 func (b *browser) fill(selector, value string) {
 	b.t.Helper()
-	b.waitFor(fmt.Sprintf(`document.querySelector(%q)`, selector))
-	eval[any](b, fmt.Sprintf(`{ const e = document.querySelector(%q); e.value = %q; for (const what of ['input', 'change']) e.dispatchEvent(new Event(what, {bubbles: true})) } 0`, selector, value))
+	// A closed dialog stays in the page until the browser has delivered its close event.
+	field := fmt.Sprintf(`[...document.querySelectorAll(%q)].find((e) => !e.closest('dialog:not([open])'))`, selector)
+	b.waitFor(field)
+	eval[any](b, fmt.Sprintf(`{ const e = %s; e.value = %q; for (const what of ['input', 'change']) e.dispatchEvent(new Event(what, {bubbles: true})) } 0`, field, value))
 }
 
 // waitForSKUCount waits until the given number of SKUs match a query of GET /v1/skus.
