@@ -8,7 +8,7 @@ import "stockade/allocator"
 func (s *State) restockIdempotently(cmd *allocator.Restock) error {
 	op := idempotentOp{kind: allocator.KindRestock, key: cmd.Key, fingerprint: cmd.Fingerprint, keyTime: cmd.KeyTime, sku: cmd.SKU}
 	op.keyOutlivesSKU = cmd.FollowsReturn
-	if cmd.FormerKey != (allocator.Key{}) && s.SKUOperationFingerprint(cmd.FormerKey) != 0 {
+	if cmd.FormerKey != (allocator.Key{}) && s.FingerprintOfKey(cmd.FormerKey) != 0 {
 		op.key = cmd.FormerKey
 	}
 	return s.applyIdempotently(op, func() bool {

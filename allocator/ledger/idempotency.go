@@ -175,6 +175,27 @@ func (s *persistentState) SKUOperationFingerprint(key allocator.Key) allocator.F
 	return cmp.Or(fingerprint, allocator.SealedKeyFingerprint)
 }
 
+// FingerprintOfKey is like SKUOperationFingerprint, but also finds the restocks of format 3, which did not record their SKU.
+func (s *persistentState) FingerprintOfKey(key allocator.Key) allocator.Fingerprint {
+	if fingerprint := s.SKUOperationFingerprint(key); fingerprint != 0 {
+		return fingerprint
+	}
+	h, _, seen := s.records.FindByKey(&key)
+	if !seen {
+		return 0
+	}
+	if s.records.Page(h.Slot) == nil {
+		if receipt := s.records.OperationReceiptAt(h); receipt != nil && receipt.Kind == allocator.KindRestock && receipt.BucketPlusOne == 0 {
+			return receipt.Fingerprint
+		}
+		return 0
+	}
+	if p, r := s.records.At(h); r.Kind == allocator.KindRestock && r.FirstLine.Bucket == 0 && p.StoredResultOf(r).OK() {
+		return r.Fingerprint
+	}
+	return 0
+}
+
 // setResultFromCurrentState adds the current state of the operation's SKU or reservation to the result.
 func (s *State) setResultFromCurrentState(op *idempotentOp) {
 	if op.sku != "" {

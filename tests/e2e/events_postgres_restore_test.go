@@ -371,8 +371,11 @@ func (p *postgres) checkListOfMissingChanges(t *testing.T, backup string) {
 		t.Fatal(err)
 	}
 	restocks := changes.StockChanges
-	if len(changes.Orders) != 2 || len(restocks) != 1 || restocks[0].Units != 4 || restocks[0].At == 0 || len(changes.Listed) > 0 {
+	if len(changes.Orders) != 2 || len(restocks) != 1 || restocks[0].Units != 4 || restocks[0].At == 0 {
 		t.Errorf("the list\n%s\nyields %+v, want two orders and the restock of 4 units with its time", list, changes)
+	}
+	if listed := changes.Listed; len(listed) != 1 || !slices.Equal(listed[0].SKUs, []string{"lost"}) || listed[0].CountedAt == 0 {
+		t.Errorf("the list\n%s\nleaves %+v to the operator, want the creation of the lost SKU with its time", list, listed)
 	}
 }
 
