@@ -8,7 +8,7 @@ import (
 )
 
 // A shipment or a return of a whole order needs no idempotency key, because its retry finds no units left. That stops being
-// true when the order gets such units again. The ledger then cannot tell a retry from a new request, and asks for a key.
+// true when the order gets such units again. The ledger then cannot distinguish a retry from a new request, so it requires a key.
 
 // rejectIfMayRepeatShipment rejects the shipment of the selected units if an earlier shipment of the order was canceled. It
 // reports whether it did.
