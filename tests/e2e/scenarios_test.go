@@ -440,7 +440,8 @@ var scenarios = []scenario{
 		func(r *scenarioRun) {
 			r.create("@counted", `{"on_hand":1}`)
 			r.create("@other", `{"on_hand":2}`)
-			r.Values["arrived"] = r.mustSucceed("GET /v1/skus/@other?consistency=strong", "", "").field("as_of")
+			// A router only estimates as_of, which can therefore precede the creation. The initial stock would include that delivery.
+			r.Values["arrived"] = r.mustSucceed("GET /v1/skus/@other?consistency=strong", "", "").field("created_at")
 			r.Values["counted"] = r.timeAfter("@counted", r.Values["arrived"])
 			r.post("/v1/skus/@counted/count", `{"counted":6,"counted_at":"$counted"}`)
 			r.mustSucceed("POST /v1/bulk", "@add", `{"prefix":"@","delta":5,"happened_at":"$arrived"}`)
