@@ -30,7 +30,11 @@ func (r *stockOps) AdmitVisitorsAsync(ctx context.Context, sku string, done func
 // toAPIAdmission returns the admission for a SKU that has no temporary allocations.
 func toAPIAdmission(a *api.Availability) api.Admission {
 	moreLater := !hasSaleEnded(a) && (a.OpensAt != 0 || !a.SoldOut || a.MayReturn)
-	return api.Admission{SKU: a.SKU, Admit: a.Available, AsOf: a.AsOf, MoreLater: moreLater}
+	admission := api.Admission{SKU: a.SKU, AsOf: a.AsOf, MoreLater: moreLater}
+	if a.DrawEndsAt == 0 { // During a draw, few visitors could reserve, because most turns come late.
+		admission.Admit = a.Available
+	}
+	return admission
 }
 
 func hasSaleEnded(a *api.Availability) bool {

@@ -20,6 +20,7 @@ func TestVisitorAdmission(t *testing.T) {
 		later bool
 	}{
 		{api.Availability{Status: api.SaleOn, Available: 7}, 7, true},
+		{api.Availability{Status: api.SaleOn, Available: 7, DrawEndsAt: 5, AsOf: 4}, 0, true},
 		{api.Availability{Status: api.SaleNotOpen}, 0, true},
 		{api.Availability{Status: api.SaleNotOpen, OpensAt: 1, SoldOut: true}, 0, true},
 		{api.Availability{Status: api.SalePaused, OpensAt: 1, SoldOut: true}, 0, true},

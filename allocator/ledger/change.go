@@ -271,6 +271,13 @@ func (s *State) rejectChangeLine(code allocator.Code, plan *changePlan, l *chang
 		result.Requested = l.newQuantity
 		result.Available = max(0, result.Limit-s.unitsAlreadyCountedForLimit(&l.linePlan))
 	}
+	s.explainBuyerLimit(&plan.asReserve.Buyer, &l.linePlan, len(plan.lines), func(i int) (*linePlan, allocator.Quantity) {
+		line := &plan.lines[i]
+		if plan.changesBuyer {
+			return &line.linePlan, line.newQuantity
+		}
+		return &line.linePlan, line.Quantity
+	})
 	if code == allocator.CodeNoBucket || code == allocator.CodeInsufficientStock {
 		for i := range plan.lines {
 			s.addShortageIfShort(&plan.lines[i].linePlan)

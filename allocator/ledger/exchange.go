@@ -33,6 +33,7 @@ func (s *State) exchange(cmd *allocator.Exchange) (final bool) {
 		s.setSaleResult(sale)
 		return !cmd.HasAlternatives
 	}
+	plan.waived.buyerForLimits = s.usesRules13() && sale.buyer == (allocator.BuyerHash{}) && s.keepsGuestWithinLimits(&plan)
 	if code, rejected := s.validateExchange(sale, &plan); code != allocator.CodeOK {
 		s.setSaleResult(sale)
 		s.result.Code = code
@@ -127,6 +128,44 @@ func (s *State) waiveRulesWithinLimitGroup(plan *changePlan) bool {
 	}
 	plan.waived = waivers{groups: []allocator.LimitGroup{group}, saleEnd: true, buyer: s.usesRules12()}
 	return true
+}
+
+// keepsGuestWithinLimits reports whether an exchange of an order without a buyer respects the per-buyer limits. It must
+// add no more units of limited SKUs than it removes, or a guest could turn an order of any product into a limited one. The
+// order itself must also stay within the limit of each line that grows.
+//
+// Like waiveRulesWithinLimitGroup, it leaves unknown SKUs and bundles to validateExchange.
+func (s *persistentState) keepsGuestWithinLimits(plan *changePlan) bool {
+	var gained allocator.Quantity
+	unitsByGroup := make(map[allocator.LimitGroup]allocator.Quantity)
+	for i := range plan.lines {
+		l := &plan.lines[i]
+		if s.buyerLimitOf(&l.linePlan) != 0 {
+			gained += l.newQuantity - l.oldQuantity
+		}
+		if group := s.limitGroupOf(&l.linePlan); group != nil {
+			unitsByGroup[*group] += l.newQuantity
+		}
+	}
+	for i := range plan.lines {
+		l := &plan.lines[i]
+		units := l.newQuantity
+		if group := s.limitGroupOf(&l.linePlan); group != nil {
+			units = unitsByGroup[*group]
+		}
+		if limit := s.buyerLimitOf(&l.linePlan); l.Quantity > 0 && limit != 0 && units > limit {
+			return false
+		}
+	}
+	return gained <= 0
+}
+
+// buyerLimitOf returns the per-buyer limit of a line's SKU, or zero if the SKU has none or is unknown.
+func (s *persistentState) buyerLimitOf(line *linePlan) allocator.Quantity {
+	if !line.hasBucket {
+		return 0
+	}
+	return s.stock.at(line.bucket).policy.MaxPerBuyer
 }
 
 // validateExchange is like validateChange, with two more checks for a sale. The sale can become too large, because

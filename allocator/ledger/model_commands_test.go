@@ -467,7 +467,11 @@ func (m *model) validateChange(
 		}
 		m.validatePolicy(v, buyer, l, b.Policy)
 		m.validateTTL(v, l.SKU, ttl)
-		if !unknown {
+		switch {
+		case unknown:
+		case moves && m.usesRules13(): // The new buyer requests the whole line.
+			m.validateBuyerLimit(v, buyer, l, 0)
+		default:
 			m.validateBuyerLimit(v, buyer, more, uncounted)
 		}
 		m.validateInStock(v, more, c.NoBackorder.Has(i))

@@ -22,6 +22,9 @@ type waivers struct {
 	groups  []allocator.LimitGroup // The SKUs of these limit groups need no purchase token.
 	saleEnd bool                   // Those SKUs can also be taken after their sale has ended.
 	buyer   bool                   // Those SKUs can also be taken without a buyer.
+
+	// buyerForLimits lets any SKU be taken without a buyer if only its per-buyer limit requires one.
+	buyerForLimits bool
 }
 
 func (w *waivers) waivesToken(policy *allocator.Policy) bool {
@@ -33,7 +36,7 @@ func (w *waivers) waivesSaleEnd(policy *allocator.Policy) bool {
 }
 
 func (w *waivers) waivesBuyer(policy *allocator.Policy) bool {
-	return w.buyer && w.waivesToken(policy)
+	return w.buyer && w.waivesToken(policy) || w.buyerForLimits && !policy.BuyerRequired
 }
 
 // lacksPurchaseToken reports whether a line of a protected SKU needs a token that the command does not have.

@@ -68,6 +68,9 @@ func (s *State) reserve(cmd *allocator.Reserve, offerTTL allocator.Millis) error
 	}
 	if code != allocator.CodeOK {
 		s.rejectReserve(code, cmd, &lines[lineIndex])
+		s.explainBuyerLimit(&cmd.Buyer, &lines[lineIndex], len(lines), func(i int) (*linePlan, allocator.Quantity) {
+			return &lines[i], lines[i].Quantity
+		})
 		s.addShortagesIfTransferMayHelp(code, lines, cmd.Bundles)
 		return nil
 	}
@@ -170,8 +173,13 @@ func (s *persistentState) exceedsBuyerLimit(line *linePlan, buyer *allocator.Buy
 	if line.replacementUnits > 0 && line.countedQuantity() == 0 {
 		return false // The line leaves the count unchanged, whichever shard has it.
 	}
-	total := s.unitsAlreadyCountedForLimit(line) + line.oldUnitsNotInBuyerCounter + line.countedQuantity()
-	return total > b.policy.MaxPerBuyer || s.reassignedToOtherHome(&allocator.Key{}, buyer)
+	return s.unitsCountedAfter(line) > b.policy.MaxPerBuyer || s.reassignedToOtherHome(&allocator.Key{}, buyer)
+}
+
+// unitsCountedAfter returns the units that would count against a line's per-buyer limit after the command.
+// line.buyerCounterRef must be set.
+func (s *persistentState) unitsCountedAfter(line *linePlan) allocator.Quantity {
+	return s.unitsAlreadyCountedForLimit(line) + line.oldUnitsNotInBuyerCounter + line.countedQuantity()
 }
 
 // unitsAlreadyCountedForLimit returns the units that count against a line's per-buyer limit, excluding the units

@@ -68,6 +68,8 @@ import "stockade/allocator"
 //   - A creation can be a count. The initial stock of any other SKU includes the earlier deliveries (initial_stock.go).
 //   - A move can have a time (move_stock.go), and a restock a former key (adjust.go).
 //   - A dated movement can be undone after a count (undo.go).
+//   - A rejection for a per-buyer limit reports the totals of the limit group (buyer_limit_error.go).
+//   - An order without a buyer can exchange limited units within their limits (exchange.go).
 //   - A shipment or a return without a key is rejected if it could be a retry (keyless.go).
 //   - A shard records that it ships single orders (ship.go), and logs the departures of committed units (departures.go).
 

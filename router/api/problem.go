@@ -44,8 +44,8 @@ type Problem struct {
 	Hint *Hint `json:"hint,omitempty"`
 	// SKU is the SKU that caused the error.
 	SKU string `json:"sku,omitempty"`
-	// Requested is the requested number of units. For "ttl-limit-exceeded", it is the requested number of
-	// seconds.
+	// Requested is the requested number of units. For "buyer-limit-exceeded", it is the total for the limit group.
+	// For "ttl-limit-exceeded", it is the requested number of seconds.
 	Requested *int64 `json:"requested,omitzero"`
 	// Available is the number of units that the request could have used.
 	Available *int64 `json:"available,omitzero"`

@@ -38,8 +38,8 @@ type PurchaseToken struct {
 type Admission struct {
 	// SKU is the name of the SKU.
 	SKU string `json:"sku"`
-	// Admit is the number of available units, or 0 if the SKU is not on sale. Subtract the visitors whom you
-	// have admitted and who have not reserved yet.
+	// Admit is the number of available units, or 0 if the SKU is not on sale or its draw has not ended. Subtract the
+	// visitors whom you have admitted and who have not reserved yet.
 	Admit int64 `json:"admit"`
 	// MoreLater reports whether other visitors should keep waiting. It is true before the sale opens. During
 	// the sale, it is true if units are either available or could be released.

@@ -126,6 +126,26 @@ func (s *modelShop) exchange() {
 	})
 }
 
+// keepsGuestWithinLimits reports whether an order can be exchanged for the given lines without a buyer.
+func (b *shopModel) keepsGuestWithinLimits(o *modelOrder, lines []api.Line) bool {
+	var gained int64
+	for _, l := range lines {
+		g, more := b.skuNamed(l.SKU), l.Quantity-o.unitsOf(l.SKU)
+		if g.maxPerBuyer == 0 {
+			continue
+		}
+		gained += more
+		var unitsInGroup int64
+		for _, sku := range b.limitGroupOf(g) {
+			unitsInGroup += quantityOf(lines, sku)
+		}
+		if more > 0 && unitsInGroup > g.maxPerBuyer {
+			return false
+		}
+	}
+	return gained <= 0
+}
+
 // applyExchange records an exchange. It returns the error code if the exchange must be rejected.
 func (b *shopModel) applyExchange(o *modelOrder, more, less []api.Line, day int) string {
 	unshipped := o.linesBy(func(l *orderLine) int64 { return l.units - l.withBuyer })
@@ -136,7 +156,11 @@ func (b *shopModel) applyExchange(o *modelOrder, more, less []api.Line, day int)
 	for _, g := range b.skus {
 		all = append(all, api.Line{SKU: g.sku, Quantity: o.unitsOf(g.sku) + quantityOf(more, g.sku) - quantityOf(less, g.sku)})
 	}
-	if code := cmp.Or(checkOrderHasUnits(o, unshipped, less), b.rejectionCode(o, o.buyer, all)); code != "" {
+	broken := b.brokenRules(o, o.buyer, all)
+	if b.keepsGuestWithinLimits(o, all) {
+		broken = slices.DeleteFunc(broken, func(code string) bool { return code == "buyer-required" })
+	}
+	if code := cmp.Or(checkOrderHasUnits(o, unshipped, less), cmp.Or(broken...)); code != "" {
 		return code
 	}
 	for _, l := range less {

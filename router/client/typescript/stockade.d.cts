@@ -86,8 +86,8 @@ export interface Admission {
   /** The name of the SKU. */
   sku: string
   /**
-   * The number of available units, or 0 if the SKU is not on sale. Subtract the visitors who are already in your shop
-   * but have not reserved yet.
+   * The number of available units, or 0 if the SKU is not on sale or its draw has not ended. Subtract the visitors who
+   * are already in your shop but have not reserved yet.
    */
   admit: number
   /**
@@ -907,7 +907,10 @@ export interface Problem {
   kind?: 'rejected' | 'temporary' | 'unknown' | 'invalid'
   /** The SKU that caused the error. */
   sku?: string
-  /** The requested number of units. For `ttl-limit-exceeded`, the requested number of seconds. */
+  /**
+   * The requested number of units. For `buyer-limit-exceeded`, the total for the limit group. For `ttl-limit-exceeded`,
+   * the requested number of seconds.
+   */
   requested?: number
   /** The number of units that the request could have used. */
   available?: number

@@ -409,7 +409,7 @@ var rejectionDefinitions = []definition{
 		fieldPointer:   "/buyer_id",
 		detailTemplate: "SKU {sku} can be reserved only with a buyer_id.",
 		detailTemplateByOp: map[string]string{
-			"exchange": "SKU {sku} requires a buyer_id, but this reservation has none. Create a separate reservation for it. To exchange a unit for another of the same limit_group, set within_limit_group and use a new Idempotency-Key.",
+			"exchange": "SKU {sku} requires a buyer_id, but this reservation has none. Without a buyer, an exchange cannot add a SKU with buyer_required, add more limited units than it removes, or exceed a per-buyer limit. Create a separate reservation for this SKU. To exchange a unit for another of the same limit_group, set within_limit_group and use a new Idempotency-Key.",
 			"change":   "SKU {sku} requires a buyer_id, but this reservation has none. Create a separate reservation for it with a buyer_id, such as a guest's session ID.",
 		},
 		Explanation: api.Explanation{
@@ -475,7 +475,7 @@ var rejectionDefinitions = []definition{
 	},
 	{
 		resultCode:     allocator.CodeBuyerLimitExceeded,
-		detailTemplate: "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. This buyer can reserve {available} more, but the request is for {requested}.",
+		detailTemplate: "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. This buyer can reserve {available} more, but the request is for {requested} in total.",
 		detailTemplateByOp: map[string]string{
 			"exchange": "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The exchange needs {requested} more, but the limit allows {available}. The reservation is unchanged.",
 			"change":   "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The change needs {requested} more, but the limit allows {available}. The reservation is unchanged. Keep the cart within the limit or cancel the buyer's other reservations, and retry with a new Idempotency-Key.",
@@ -485,7 +485,7 @@ var rejectionDefinitions = []definition{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Per-buyer limit exceeded",
-			What:   "The buyer's reserved and purchased units would exceed the SKU's max_per_buyer. Units of other SKUs in the same limit_group count toward the limit. The available field contains the number of units that the buyer can still reserve.",
+			What:   "The buyer's reserved and purchased units would exceed the SKU's max_per_buyer. Units of other SKUs in the same limit_group count toward the limit. The requested field contains the units that the request adds to the whole group, and the available field contains the units that the buyer can still reserve. For a change or an exchange, available includes the units that the request gives up.",
 			Do:     "Request fewer units, or cancel the buyer's open reservations first.",
 		},
 	},
