@@ -156,6 +156,7 @@ type Stats struct {
 	Waitlisted       int                       // Reservations with the status waiting.
 	Records          int                       // Records of reservations and idempotent operations.
 	Receipts         int                       // Sales without a record that can still be returned.
+	OverdueOrders    int                       // The use of MaxOverdueOrders.
 	MemoryBytes      int64                     // The estimated memory of records, receipts, indexes and buckets.
 	EndedByStatus    [StatusExpired + 1]uint64 // The total of ended reservations, by final status.
 	LateConfirms     uint64                    // The total of expired reservations that were confirmed.

@@ -48,6 +48,7 @@ const (
 	MaxMetadataLen         = 4096                                // Bytes in a SKU's metadata, as canonical JSON.
 	MaxTTL                 = Millis(30 * 24 * 3600 * 1000)       // The longest TTL, which must fit 32 bits.
 	MaxReturnWindow        = Millis(10 * 365 * 24 * 3600 * 1000) // The longest return window: ten years.
+	MaxOverdueOrders       = 250_000                             // The total CartWeight of a shard's unshipped orders past their return window.
 	MaxMessagesPerTransfer = 512                                 // Messages in one TransferIn.
 	MaxShards              = 1024                                // Shards in a cluster.
 	MaxCommandLen          = 1 << 20                             // Bytes in one encoded command.

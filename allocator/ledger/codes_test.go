@@ -267,6 +267,7 @@ var codeCases = []struct {
 	{allocator.CodeReturnPeriodOver, "return", func(s *shardFixture) allocator.Command {
 		s.mustApply(&allocator.SetReturnWindow{Window: 10})
 		id := s.sell(s.createSKU("a", 5, unrestrictedPolicy()), 1, 0)
+		s.mustApply(&allocator.Ship{ID: id})
 		s.begin(s.LogTime() + 11)
 		return s.returnCommand(id)
 	}},

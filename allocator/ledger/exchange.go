@@ -21,7 +21,7 @@ func (s *State) exchange(cmd *allocator.Exchange) (final bool) {
 		return false
 	}
 	sale, final := s.findSaleOrReject(cmd.ID, true)
-	if sale == nil || s.rejectIfReturnWindowExpired(sale) {
+	if sale == nil || !s.keepsUnshippedUnitsReturnable(sale) && s.rejectIfReturnWindowExpired(sale) {
 		return final
 	}
 	if !s.selectUnitsRemovedByExchange(sale, cmd.RemovedLines) {

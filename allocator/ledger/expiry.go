@@ -40,8 +40,7 @@ func (s *State) expire(h records.Handle, at allocator.Millis) error {
 }
 
 // purgeExpiredPages purges the pages of records whose retention period has ended, and the pages of receipts whose
-// return window has ended, up to the limit for one timestamp. It keeps a page of receipts that contains an unfilled
-// pre-order.
+// return window has ended, up to the limit for one timestamp. It keeps unfilled pre-orders and overdue orders.
 func (s *State) purgeExpiredPages() {
 	for s.clock.numPagesPurgedAtTimestamp < maxPagePurgesPerTimestamp {
 		slot, at, ok := s.records.NextPurge()
@@ -56,12 +55,17 @@ func (s *State) purgeExpiredPages() {
 			return
 		}
 		receipts := &s.records.Receipts
-		page := receipts.Pages[receipts.OverduePreorderPages]
+		if s.usesRules13() {
+			receipts.OverduePages++
+			s.trimOverduePage(receipts.OverduePages - 1)
+			continue
+		}
+		page := receipts.Pages[receipts.OverduePages]
 		countWork(&s.clock.numPagesPurgedAtTimestamp, receiptPageWeight(page), maxPagePurgesPerTimestamp)
 		if s.hasUnfilledPreorder(page) {
-			receipts.OverduePreorderPages++
+			receipts.OverduePages++
 		} else {
-			s.purgeReceiptPage(receipts.OverduePreorderPages)
+			s.purgeReceiptPage(receipts.OverduePages)
 		}
 	}
 }

@@ -31,6 +31,12 @@ func (s *State) AddPastSales(sku allocator.SKU, units allocator.Quantity) {
 	}
 }
 
+// ReceiptHasBuyer reports whether a sale has a receipt with a buyer.
+func (s *State) ReceiptHasBuyer(id allocator.ReservationID) bool {
+	page, at, ok := s.records.Receipts.Find(id.Seq)
+	return ok && s.records.Receipts.Pages[page].Receipts[at].Buyer != allocator.BuyerHash{}
+}
+
 // ValidateCommand decodes a command as State.Apply does, for tests that only need to know whether it is valid.
 func ValidateCommand(b []byte) error {
 	decoder := decoders.Get().(*allocator.CommandDecoder)

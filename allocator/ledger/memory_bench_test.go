@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/allocator/internal/records"
 )
 
 // numMeasuredItems fills the hash indexes to about half, as one million or eight million items do.
@@ -45,6 +46,28 @@ func BenchmarkMemory(b *testing.B) {
 		b.Run(item.name, func(b *testing.B) {
 			for b.Loop() {
 				b.ReportMetric(measureBytesPerItem(b, item.add, item.purged), "live-B/item")
+			}
+		})
+	}
+}
+
+// BenchmarkMemoryOfOverdueOrders reports the live heap of a shard that has sold twice allocator.MaxOverdueOrders, and shipped nothing.
+func BenchmarkMemoryOfOverdueOrders(b *testing.B) {
+	for _, ordersPerPage := range []int{records.RecordsPerPage, 16, 1} {
+		b.Run(fmt.Sprint("orders-per-page=", ordersPerPage), func(b *testing.B) {
+			for b.Loop() {
+				c := newTestShard(b)
+				c.mustApply(&allocator.SetReturnWindow{Window: 1})
+				c.mustApply(&allocator.PutSKU{SKU: "item-0000", HasOnHand: true, OnHand: 2 * allocator.MaxOverdueOrders})
+				before := liveHeapBytes()
+				for i := range 2 * allocator.MaxOverdueOrders {
+					if i%ordersPerPage == 0 {
+						c.begin(c.LogTime() + 101)
+					}
+					measuredOrder{reference: "order-2026-12345678"}.confirm(c)
+				}
+				b.ReportMetric((liveHeapBytes()-before)/1e6, "live-MB")
+				b.ReportMetric(float64(c.Stats().OverdueOrders), "orders")
 			}
 		})
 	}

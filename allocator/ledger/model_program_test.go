@@ -248,8 +248,12 @@ func (w *modelCluster) begin(shard int, stamp allocator.Millis) {
 	for id, h := range m.model.receipts {
 		if sale, there := m.real.ReservationOrReceipt(id); there {
 			h.soldAt = sale.Ended
+			w.followPurgeOfBuyer(m, h)
 		} else if !h.receiptPurged {
 			h.receiptPurged = true
+			if h.outlastsReturnWindow() {
+				w.Fatalf("shard %d at %d: the receipt of %v was purged with unshipped units", shard, m.real.LogTime(), id)
+			}
 			if max(h.Ended, h.shippedAt, h.readyAt)+m.model.returnWindow >= m.model.now {
 				w.Fatalf("shard %d at %d: the receipt of %v was purged within its return window", shard, m.real.LogTime(), id)
 			}
@@ -370,6 +374,7 @@ func (w *modelCluster) checkTotals(m *shardPair) {
 	}
 	want.Records = got.Records
 	want.Receipts = got.Receipts
+	want.OverdueOrders = got.OverdueOrders
 	want.MemoryBytes = got.MemoryBytes
 	want.ExpiryLag = got.ExpiryLag
 	if got != want {

@@ -46,8 +46,8 @@ func (m *model) returnWindowExpired(h *modelReservation, got allocator.Result) b
 		return false
 	}
 	ends := max(h.Ended, h.shippedAt, h.readyAt) + m.returnWindow
-	if timeIsRounded := h.shippedAt > 0 || m.receipts[h.ID] != nil; timeIsRounded && got.Code != allocator.CodeReturnPeriodOver {
-		ends += 1000
+	if got.Code != allocator.CodeReturnPeriodOver {
+		ends = h.latestReturnWindowEnd()
 	}
 	return m.returnWindow != 0 && ends < m.now
 }
@@ -76,7 +76,8 @@ func (m *model) applyReturn(c *allocator.Return, got allocator.Result) allocator
 	if !c.AllowPurged && m.findReservation(c.ID) == nil && (m.format5Since == 0 || h == nil) {
 		return allocator.Result{Code: allocator.CodeReservationNotFound}
 	}
-	if r, gone := m.resultIfReceiptPurged(h, got); gone {
+	ignoresWindow := h != nil && c.From != allocator.FromShipped && h.outlastsReturnWindow()
+	if r, gone := m.resultIfReceiptPurged(h, got); gone && !ignoresWindow {
 		return r
 	}
 	switch {
@@ -84,7 +85,7 @@ func (m *model) applyReturn(c *allocator.Return, got allocator.Result) allocator
 		return m.returnUnitsSoldBeforeReceipts(c)
 	case h.Status != allocator.StatusConfirmed:
 		return resultWithReservation(h, allocator.CodeReservationNotConfirmed)
-	case m.returnWindowExpired(h, got):
+	case !ignoresWindow && m.returnWindowExpired(h, got):
 		return show(allocator.Result{Code: allocator.CodeReturnPeriodOver})
 	}
 	unshipped, shipped, refusal := h.selectReturnedUnits(c)
@@ -149,6 +150,9 @@ func (m *model) returnSelectedUnits(
 	for i, l := range h.Lines {
 		qty, left := unshipped[l.SKU]+shipped[l.SKU], l.Quantity-h.netShipped(l.SKU)-unshipped[l.SKU]
 		h.Lines[i].Quantity -= qty
+		if qty > 0 {
+			h.restartEndedReturnWindow()
+		}
 		if c.WriteOff && m.usesRules6() { // Backordered units are released instead (docs/reference/fulfillment.md).
 			released := max(0, h.backordered[l.SKU]-left) // The units that have arrived are written off first.
 			m.reduceLineBackordered(h, l.SKU, released, h.Lines[i].Quantity)
@@ -286,7 +290,7 @@ func (m *model) shipWithoutReceipt(c *allocator.Ship, got allocator.Result) allo
 		left = l.Quantity - left
 		for _, h := range slices.SortedFunc(maps.Values(m.receipts), func(a, b *modelReservation) int { return cmp.Compare(a.ID.Seq, b.ID.Seq) }) {
 			for _, has := range h.Lines {
-				if h.returnWindowEnded && h.modelSKU(has.SKU) == l.SKU {
+				if h.receiptPurged && h.modelSKU(has.SKU) == l.SKU {
 					q := min(left, has.Quantity-h.netShipped(has.SKU))
 					h.shipped[has.SKU] += q
 					left -= q

@@ -75,6 +75,7 @@ type modelReservation struct {
 	// returnedShipped is the part of returned that had been shipped.
 	shipped, returned, returnedShipped map[allocator.SKU]allocator.Quantity
 	shippedAt                          allocator.Millis
+	mayHaveRestartedAt                 allocator.Millis // The time of a return that may have come after the return window.
 	backordered                        map[allocator.SKU]allocator.Quantity
 	isUnfilledPreorder                 bool
 	readyAt                            allocator.Millis                // When the last backordered unit arrived.

@@ -171,7 +171,7 @@ func (s *State) pruneMovementLog(bucketNo uint32) {
 
 // pruneNextMovementLogAndReceiptPage removes expired data that no command would touch. Each second of log time selects
 // one bucket in turn, whose movement log is pruned. Non-anchor buckets are skipped, because their logs contain unsent
-// movements. In the same way, each second selects one page of receipts that was kept for a pre-order, which is purged
+// movements. Before format 13, each second also selects one page of receipts that was kept for a pre-order, which is purged
 // if it is no longer needed.
 func (s *State) pruneNextMovementLogAndReceiptPage() {
 	if s.format5Since == 0 || s.stock.buckets.Len() == 0 {
@@ -182,8 +182,8 @@ func (s *State) pruneNextMovementLogAndReceiptPage() {
 	if s.stock.at(bucketNo).isAnchor {
 		s.pruneMovementLog(bucketNo)
 	}
-	if receipts := &s.records.Receipts; receipts.OverduePreorderPages > 0 {
-		at := int(second % allocator.Millis(receipts.OverduePreorderPages))
+	if receipts := &s.records.Receipts; receipts.OverduePages > 0 && !s.usesRules13() {
+		at := int(second % allocator.Millis(receipts.OverduePages))
 		if s.returnWindowExpired(receipts.Pages[at].LastReturnWindowStart) && !s.hasUnfilledPreorder(receipts.Pages[at]) {
 			s.purgeReceiptPage(at)
 		}

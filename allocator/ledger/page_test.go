@@ -137,6 +137,7 @@ func TestViewOutlivesItsPages(t *testing.T) {
 		views = append(views, kept{v, c.snapshotBytes(v)})
 		for _, id := range last[len(last)/2:] {
 			c.mustApply(&allocator.Confirm{ID: id, Lines: []allocator.Line{{SKU: "cart", Quantity: 1}}})
+			c.mustApply(&allocator.Return{ID: id}) // An unshipped order would keep its slot.
 		}
 		last = nil
 		for range 20 * (round % 3) {

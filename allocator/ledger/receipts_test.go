@@ -76,6 +76,7 @@ func checkRefundTwice(t *testing.T, v format.Version) {
 	s.State = restoreView(t, frozen)
 	s.mustApply(s.returnCommand(mine, allocator.Line{SKU: a, Quantity: 1}))
 
+	s.mustApply(&allocator.ShipSoldBefore{SKU: a, Before: s.LogTime()})
 	s.advanceTime(fixtureReturnWindow+fixtureRetention+2000, 1000)
 	s.expectCode(s.returnCommand(others, two), allocator.CodeReturnPeriodOver)
 	if got := s.Stats().Receipts; got != 0 {

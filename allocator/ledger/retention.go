@@ -75,17 +75,21 @@ func (s *persistentState) receiptContents() records.ReceiptContents {
 func (s *State) purgeReceiptPage(pageIndex int) {
 	p := s.records.Receipts.Pages[pageIndex]
 	for i := range p.Receipts {
-		r := &p.Receipts[i]
-		reader := readProgress(p.Progress, r.RecordIndex)
-		for j, l := range p.LinesOf(r) {
-			progress := reader.line(j)
-			unshipped := allocator.Quantity(l.Units) - s.stock.netShippedUnits(l.Bucket, l.Units, p.SoldAt(r), progress)
-			s.stock.markCommittedAsPurged(l.Bucket, unshipped)
-			if progress.AwaitsUnits() {
-				queues := s.stock.backorderQueues.Edit(s.stock.at(l.Bucket).backorderQueuesRef-1, s.stock.copyOnWriteEpoch)
-				queues.unshippedInUnfilledPreorders -= unshipped
-			}
-		}
+		s.markReceiptAsPurged(p, &p.Receipts[i])
 	}
 	s.records.PurgeReceiptPage(pageIndex)
+}
+
+// markReceiptAsPurged moves the unshipped units of a receipt to the totals of purged sales. The caller must remove the receipt.
+func (s *State) markReceiptAsPurged(p *records.ReceiptPage, r *records.Receipt) {
+	reader := readProgress(p.Progress, r.RecordIndex)
+	for i, l := range p.LinesOf(r) {
+		progress := reader.line(i)
+		unshipped := allocator.Quantity(l.Units) - s.stock.netShippedUnits(l.Bucket, l.Units, p.SoldAt(r), progress)
+		s.stock.markCommittedAsPurged(l.Bucket, unshipped)
+		if progress.AwaitsUnits() {
+			queues := s.stock.backorderQueues.Edit(s.stock.at(l.Bucket).backorderQueuesRef-1, s.stock.copyOnWriteEpoch)
+			queues.unshippedInUnfilledPreorders -= unshipped
+		}
+	}
 }

@@ -16,8 +16,12 @@ func (s *State) applyReturn(cmd *allocator.Return) (final bool) {
 		return s.returnWithoutReceipt(cmd)
 	}
 	sale, final := s.findSaleOrReject(cmd.ID, cmd.AllowPurged)
-	if sale == nil || s.rejectIfReturnWindowExpired(sale) {
+	if sale == nil {
 		return final
+	}
+	ignoresWindow := cmd.From != allocator.FromShipped && s.keepsUnshippedUnitsReturnable(sale)
+	if !ignoresWindow && s.rejectIfReturnWindowExpired(sale) {
+		return false
 	}
 	if !s.selectReturnedUnits(sale, cmd) {
 		s.setSaleResult(sale)
@@ -133,6 +137,7 @@ func (s *State) returnSelectedUnits(sale *loadedSale, writeOff bool, at allocato
 			continue
 		}
 		s.logDepartureOfLine(sale, l, at)
+		s.restartEndedReturnWindow(sale, l)
 		released := s.unarrivedUnitsInWriteOff(sale, i, writeOff)
 		s.deductFromUnfilledPreorder(sale, i, l.selectedUnshipped-released, writeOff)
 		s.deductFromUnfilledPreorder(sale, i, released, false)

@@ -72,6 +72,7 @@ import "stockade/allocator"
 //   - An order without a buyer can exchange limited units within their limits (exchange.go).
 //   - A shipment or a return without a key is rejected if it could be a retry (keyless.go).
 //   - A shard records that it ships single orders (ship.go), and logs the departures of committed units (departures.go).
+//   - An order with unshipped units outlasts its return window (overdue.go).
 
 // Rules returns the version of the rules by which the shard applies commands.
 func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }

@@ -157,6 +157,11 @@ func (sale *loadedSale) keepReceiptFrom(windowStart allocator.Millis) {
 	}
 }
 
+// secondsAfterPageBase converts a time to the seconds after the base time of the sale's page, rounded up.
+func (sale *loadedSale) secondsAfterPageBase(at allocator.Millis) uint32 {
+	return uint32((at - sale.pageBaseTime + 999) / 1000)
+}
+
 // detachFromShipmentCutoff makes a line count as sold at the given time, so that earlier shipment cutoffs no longer
 // cover it. The units that count as shipped now stay shipped.
 func (l *saleLine) detachFromShipmentCutoff(countsAsSoldAt allocator.Millis) {

@@ -169,23 +169,3 @@ func (s *stock) reservationFromRecord(p *records.Page, id allocator.ReservationI
 	}
 	return res
 }
-
-// CountSalesBefore returns the number of sales that were confirmed before the given time and still have a record or
-// a receipt.
-func (v *View) CountSalesBefore(before allocator.Millis) (sales int) {
-	for _, p := range v.records.Receipts.Pages {
-		for i := range p.Receipts {
-			if p.SoldAt(&p.Receipts[i]) < before {
-				sales++
-			}
-		}
-	}
-	for _, p := range v.records.SortedPages() {
-		for i := range p.Count {
-			if r := &p.Records[i]; r.IsSold() && r.Ended < before {
-				sales++
-			}
-		}
-	}
-	return sales
-}

@@ -91,8 +91,8 @@ func (s *State) shipLine(sale *loadedSale, i int) {
 	s.noteShipmentOfOrder(l.bucket)
 	m := &l.progress
 	m.Shipped += uint32(l.selectedUnshipped)
-	m.LastShippedOffsetSeconds = uint32((s.clock.now - sale.pageBaseTime + 999) / 1000)
-	sale.keepReceiptFrom(sale.pageBaseTime + allocator.Millis(m.LastShippedOffsetSeconds)*1000)
+	m.WindowRestartOffsetSeconds = sale.secondsAfterPageBase(s.clock.now)
+	sale.keepReceiptFrom(sale.pageBaseTime + allocator.Millis(m.WindowRestartOffsetSeconds)*1000)
 }
 
 // noteShipmentOfOrder records that a client reports the shipments of single orders.

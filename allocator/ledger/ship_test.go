@@ -94,7 +94,7 @@ func TestSalesIndexDropsPurgedSales(t *testing.T) {
 	c.mustApply(&allocator.Confirm{ID: c.mustApply(&allocator.Reserve{Key: c.nextKey(), Lines: lines}).Reservation.ID})
 	for range 50 {
 		for range records.RecordsPerPage {
-			c.sellOne("a")
+			c.mustApply(&allocator.Ship{ID: c.sellOne("a")})
 		}
 		c.begin(c.LogTime() + 1000)
 	}

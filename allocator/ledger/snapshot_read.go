@@ -472,7 +472,7 @@ func (r snapshotReader) readBackorderQueues(s *State) {
 	s.salesStopGeneration = allocator.SalesGeneration(word >> 1)
 	s.hasDeferredTickets = word&1 != 0
 	s.clock.numTicketsServedAtTimestamp = int(r.U64AtMost(maxTicketsServedPerTimestamp, "tickets served"))
-	s.records.Receipts.OverduePreorderPages = int(r.U64AtMost(uint64(len(s.records.Receipts.Pages)), "pages with pre-orders"))
+	s.records.Receipts.OverduePages = int(r.U64AtMost(uint64(len(s.records.Receipts.Pages)), "overdue pages"))
 	for n := r.U64AtMost(uint64(s.stock.buckets.Len()), "backlogs"); n > 0 && r.Err == nil; n-- {
 		l := s.stock.backorderQueues.Edit(s.stock.backorderQueues.AppendZero(s.stock.copyOnWriteEpoch), s.stock.copyOnWriteEpoch)
 		l.bucket, l.unshippedInUnfilledPreorders = uint32(r.U64AtMost(uint64(s.stock.buckets.Len()-1), "bucket")), r.readQuantity()

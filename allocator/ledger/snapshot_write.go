@@ -255,7 +255,7 @@ func (v *View) writeBackorderQueues(w *container.SnapshotWriter) {
 		deferredBit = 1
 	}
 	w.Uint64s(uint64(v.salesStopGeneration)<<1 | deferredBit)
-	w.Uint64s(uint64(v.clock.numTicketsServedAtTimestamp), uint64(v.records.Receipts.OverduePreorderPages), uint64(v.stock.backorderQueues.Len()))
+	w.Uint64s(uint64(v.clock.numTicketsServedAtTimestamp), uint64(v.records.Receipts.OverduePages), uint64(v.stock.backorderQueues.Len()))
 	for index := range uint32(v.stock.backorderQueues.Len()) {
 		l := v.stock.backorderQueues.At(index)
 		w.Uint64s(uint64(l.bucket), uint64(l.unshippedInUnfilledPreorders))

@@ -223,7 +223,8 @@ func (s *State) BeginBatch(timestamp allocator.Millis) error {
 		return s.fail(fmt.Errorf("%w: %d", ErrTimestampTooLarge, timestamp))
 	}
 	s.resetEvents()
-	if timestamp > s.clock.now {
+	previous := s.clock.now
+	if timestamp > previous {
 		s.clock = logClock{now: timestamp}
 		s.pruneNextMovementLogAndReceiptPage()
 		s.bulkJobs.purgeExpired(timestamp)
@@ -244,6 +245,9 @@ func (s *State) BeginBatch(timestamp allocator.Millis) error {
 	}
 	if s.advanceLimitBackfill() {
 		s.purgeExpiredPages()
+		if s.usesRules13() {
+			s.sweepOverduePages(previous)
+		}
 	}
 	return nil
 }

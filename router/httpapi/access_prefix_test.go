@@ -70,14 +70,16 @@ func TestPrefixTokenGetsTheSameResultsOnEveryPort(t *testing.T) {
 
 func TestPrefixTokenShipsAfterTheReturnWindow(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
-	id := h.do("POST", "/v1/reservations", reserveOneDemo, headers["own"]).wantReservation(http.StatusCreated).ID
+	// An unshipped order of a tracked SKU would not be purged.
+	h.do("PUT", "/v1/skus/demo-postage", `{"tracked":false}`, headers["boss"]).wantStatus(http.StatusCreated)
+	const lines = `{"lines":[{"sku":"demo-postage","quantity":1}]}`
+	id := h.do("POST", "/v1/reservations", lines, headers["own"]).wantReservation(http.StatusCreated).ID
 	h.do("POST", "/v1/reservations/"+id+"/confirm", "", headers["own"]).wantStatus(http.StatusOK)
 	for range 3 { // The shards purge the order and then its receipt.
 		h.shards.LogTime += allocator.Millis((100 * 24 * time.Hour).Milliseconds())
 		h.do("POST", "/v1/reservations/"+id+"/confirm", "", headers["boss"])
 	}
 	h.do("GET", "/v1/reservations/"+id, "", headers["boss"]).wantStatus(http.StatusNotFound)
-	const lines = `{"lines":[{"sku":"demo","quantity":1}]}`
 	h.do("POST", "/v1/reservations/"+id+"/ship", lines, headers["other"], "Idempotency-Key: a").wantProblem(http.StatusForbidden, problems.Forbidden)
 	h.do("POST", "/v1/reservations/"+id+"/ship", lines, headers["own"], "Idempotency-Key: b").wantStatus(http.StatusOK)
 }

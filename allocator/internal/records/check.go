@@ -83,6 +83,9 @@ func (t *Table) checkReceipts() error {
 		if hasRecords || i > 0 && p.Number <= receipts.Pages[i-1].Number || receipts.ReturnWindow == 0 {
 			return fmt.Errorf("invalid receipts for page %d (page has records: %v)", p.Number, hasRecords)
 		}
+		if p.overdueWeight != 0 && i >= receipts.OverduePages {
+			return fmt.Errorf("receipts for page %d have overdue orders, but the page is not overdue", p.Number)
+		}
 		keys.collectReceipts(p)
 		if at, missing := t.byKey.FirstMissing(keys.hashes, keys.refs); missing {
 			return fmt.Errorf("receipts for page %d: the key at position %d resolves to another position",

@@ -93,7 +93,7 @@ func (k *pageKeys) collectReceipts(p *ReceiptPage) {
 }
 
 // PurgeReceiptPage removes the receipt page at an index, together with its keys. The page must be an overdue page
-// or the first page after the overdue ones. See ReceiptTable.OverduePreorderPages.
+// or the first page after the overdue ones. See ReceiptTable.OverduePages.
 func (t *Table) PurgeReceiptPage(at int) {
 	p := t.Receipts.Pages[at]
 	t.Receipts.remove(at)

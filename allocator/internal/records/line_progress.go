@@ -16,12 +16,12 @@ type LineProgress struct {
 	RecordIndex uint8  // The index of the reservation in its page.
 	Flags       uint8  // The OrderFlag bits, and the bit for ShippedBySoldBefore.
 	LineIndex   uint16 // The index of the line in the reservation.
-	// LastShippedOffsetSeconds is the time of the latest shipment in seconds after the page's BaseTime, rounded up. It
-	// is zero if there was no shipment.
-	LastShippedOffsetSeconds uint32
-	Shipped                  uint32 // The total shipped units.
-	Returned                 uint32 // The total returned units.
-	ReturnedAfterShipment    uint32 // The part of Returned that had been shipped.
+	// WindowRestartOffsetSeconds is the time of the latest shipment, or of a return after the return window, in seconds
+	// after the page's BaseTime, rounded up. It is zero if there was neither.
+	WindowRestartOffsetSeconds uint32
+	Shipped                    uint32 // The total shipped units.
+	Returned                   uint32 // The total returned units.
+	ReturnedAfterShipment      uint32 // The part of Returned that had been shipped.
 
 	Backordered uint32 // The units that have not arrived yet.
 	// CountsAsSoldAt is the time from which the line counts as sold, if that is later than the confirmation. It is
@@ -94,11 +94,11 @@ func (m *ProgressList) Edit(recordIndex uint8, line int) *LineProgress {
 }
 
 // ReturnWindowStart returns the time at which a reservation's return window starts. That is the latest of the time
-// sold, the last shipment, the arrival of the last backordered unit, and the last exchange.
+// sold, the last shipment or late return, the arrival of the last backordered unit, and the last exchange.
 func (m ProgressList) ReturnWindowStart(recordIndex uint8, base, sold allocator.Millis) allocator.Millis {
 	at, _ := m.Search(recordIndex, 0)
 	for ; at < len(m) && m[at].RecordIndex == recordIndex; at++ {
-		sold = max(sold, base+allocator.Millis(m[at].LastShippedOffsetSeconds)*1000)
+		sold = max(sold, base+allocator.Millis(m[at].WindowRestartOffsetSeconds)*1000)
 		if !m[at].AwaitsUnits() {
 			sold = max(sold, m[at].CountsAsSoldAt)
 		}

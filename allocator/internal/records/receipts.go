@@ -10,8 +10,8 @@ import (
 
 // A receipt remains of a confirmed reservation when its record is purged. It stores the sold units and the buyer. A
 // reservation can therefore never return more than it bought, whatever the idempotency key of the return. A shard
-// creates receipts from the first SetReturnWindow command on, and keeps each until its return window ends. For each
-// bucket, this invariant holds:
+// creates receipts from the first SetReturnWindow command on, and keeps each at least until its return window ends.
+// For each bucket, this invariant holds:
 //
 //	committed == unshipped units of purged sales + unshipped units of the records and receipts in memory
 //
@@ -70,7 +70,9 @@ type ReceiptPage struct {
 	operations []OperationReceipt // Sorted by record index.
 
 	referenceHashes, buyerIDHashes textHashes // See text_hashes.go.
-	HasTextHashes                  bool       // The page was created under the rules of format 6.
+	// purgedHashKey is the key of the text hashes, if the receipt that supplied it has been purged. See hashKey.
+	purgedHashKey *allocator.Key
+	HasTextHashes bool // The page was created under the rules of format 6.
 
 	// MayHavePreorders is set if Progress has or had a pre-order, so that a search can skip all other pages. It is not
 	// part of a snapshot.
@@ -80,6 +82,8 @@ type ReceiptPage struct {
 
 	hasKeys bool   // The table's key index contains keys of this page.
 	slot    uint32 // The page's slot, if hasKeys is set. It may differ between replicas.
+
+	overdueWeight uint32 // See OverdueWeight.
 }
 
 // ReceiptTable contains all receipts of a shard. Its pages are purged in the order of their numbers, which is close
@@ -88,9 +92,9 @@ type ReceiptTable struct {
 	Pages            []*ReceiptPage   // Sorted by page number.
 	ReturnWindow     allocator.Millis // How long sold units can be returned. Zero disables receipts.
 	CompleteAfterSeq uint64           // Every sale with a higher sequence number gets a receipt.
-	// OverduePreorderPages is the number of pages at the start of Pages whose return window has ended. They are kept
-	// because they contained pre-orders that were waiting for units.
-	OverduePreorderPages int
+	// OverduePages is the number of pages at the start of Pages whose return window has ended. They are kept
+	// because they contained unfilled pre-orders or, from format 13 on, overdue orders. See overdue.go.
+	OverduePages int
 	// purgedBelowPage is a page number. A sale in a lower page that has no receipt is past its return window. The
 	// value is zero until the first receipt page is purged.
 	purgedBelowPage uint64
@@ -102,6 +106,7 @@ type ReceiptTable struct {
 	lineCount        int
 	operationCount   int
 	textHashCount    int
+	overdueWeight    int
 	// The number of LineProgress entries in both receipt pages and record pages.
 	LineProgressCount int
 
@@ -197,14 +202,20 @@ func (t *ReceiptTable) add(p *ReceiptPage) {
 	at, _ := t.Search(p.Number)
 	t.Pages = slices.Insert(t.Pages, at, p)
 	p.MayHavePreorders = p.Progress.HasPreorders()
-	if at < t.OverduePreorderPages {
-		t.OverduePreorderPages++
+	if at < t.OverduePages {
+		t.OverduePages++
 	}
-	t.count += len(p.Receipts)
-	t.lineCount += len(p.lines)
-	t.operationCount += len(p.operations)
-	t.textHashCount += p.textHashCount()
-	t.LineProgressCount += len(p.Progress)
+	t.addToTotals(p, 1)
+}
+
+// addToTotals adds the contents of a page to the table's totals if sign is 1, and subtracts them if it is -1.
+func (t *ReceiptTable) addToTotals(p *ReceiptPage, sign int) {
+	t.count += sign * len(p.Receipts)
+	t.lineCount += sign * len(p.lines)
+	t.operationCount += sign * len(p.operations)
+	t.textHashCount += sign * p.textHashCount()
+	t.overdueWeight += sign * p.OverdueWeight()
+	t.LineProgressCount += sign * len(p.Progress)
 }
 
 // Edit returns the page at an index for writing. It first copies the page if that is from an earlier epoch.
@@ -261,10 +272,10 @@ func (t *ReceiptTable) NotePreorder(seq uint64) {
 // NextPurgeAt returns the time at which the first page that is not overdue may be purged. It returns false if there
 // is no such page.
 func (t *ReceiptTable) NextPurgeAt() (allocator.Millis, bool) {
-	if len(t.Pages) == t.OverduePreorderPages {
+	if len(t.Pages) == t.OverduePages {
 		return 0, false
 	}
-	return min(t.Pages[t.OverduePreorderPages].LastReturnWindowStart+t.ReturnWindow+1, allocator.MaxLogTime), true
+	return min(t.Pages[t.OverduePages].LastReturnWindowStart+t.ReturnWindow+1, allocator.MaxLogTime), true
 }
 
 // remove removes the page at an index, which must be an overdue page or the first page after the overdue ones.
@@ -273,18 +284,19 @@ func (t *ReceiptTable) remove(at int) {
 	copy(t.Pages[1:], t.Pages[:at])
 	t.Pages[0] = nil
 	t.Pages = t.Pages[1:]
-	if at < t.OverduePreorderPages {
-		t.OverduePreorderPages--
+	if at < t.OverduePages {
+		t.OverduePages--
 	}
+	t.addToTotals(p, -1)
+	t.notePurge(p, p.LastReturnWindowStart)
+}
+
+// notePurge records that receipts of a page have been purged, none of which is later than the given time.
+func (t *ReceiptTable) notePurge(p *ReceiptPage, until allocator.Millis) {
 	// Sales from before receipts were enabled become unreturnable too. Otherwise, a return of such a sale could take
 	// the units of the purged receipts.
 	t.purgedBelowPage = max(t.purgedBelowPage, p.Number+1, t.CompleteAfterSeq/RecordsPerPage+1)
-	t.count -= len(p.Receipts)
-	t.lineCount -= len(p.lines)
-	t.operationCount -= len(p.operations)
-	t.textHashCount -= p.textHashCount()
-	t.LineProgressCount -= len(p.Progress)
-	t.PurgedSalesUntil = max(t.PurgedSalesUntil, p.LastReturnWindowStart)
+	t.PurgedSalesUntil = max(t.PurgedSalesUntil, until)
 }
 
 // countKeys returns the number of idempotency keys in all receipts.

@@ -128,7 +128,7 @@ func (t *Table) trimSalesIndexForPage(p *Page) {
 	}
 }
 
-// trimSalesIndex removes purged sales from the front of a bucket's queue. A sale in a page that is kept for a pre-order
+// trimSalesIndex removes purged sales from the front of a bucket's queue. A sale that is kept in an overdue page
 // moves to the back, because it would otherwise block the queue for an unlimited time.
 func (t *Table) trimSalesIndex(bucket uint32) {
 	q := t.sales.queue(bucket)
@@ -142,11 +142,11 @@ func (t *Table) trimSalesIndex(bucket uint32) {
 		number := (seq - 1) / RecordsPerPage
 		_, hasRecords := t.SlotOf(number)
 		position, hasReceipts := t.Receipts.Search(number)
-		if hasRecords || hasReceipts && position >= t.Receipts.OverduePreorderPages {
+		if hasRecords || hasReceipts && position >= t.Receipts.OverduePages {
 			break
 		}
 		*q = rest
-		if hasReceipts {
+		if hasReceipts && t.Receipts.Has(seq) {
 			q.push(seq)
 		}
 	}

@@ -139,7 +139,7 @@ func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 		}
 	}
 	if r.Version >= textHashesVersion {
-		r.readTextHashes(p)
+		r.readOptionalParts(p)
 	}
 	return p
 }
@@ -208,7 +208,7 @@ func (r *tableReader) readLineProgress(m *LineProgress) {
 	m.RecordIndex = b[0]
 	m.LineIndex, b = r.cutLineNumber(b[1:])
 	m.Flags = b[0]
-	m.LastShippedOffsetSeconds = le.Uint32(b[1:])
+	m.WindowRestartOffsetSeconds = le.Uint32(b[1:])
 	m.Shipped = le.Uint32(b[5:])
 	m.Returned = le.Uint32(b[9:])
 	m.ReturnedAfterShipment = le.Uint32(b[13:])

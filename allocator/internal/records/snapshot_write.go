@@ -78,7 +78,7 @@ func (t *ReceiptTable) writeTo(w *container.SnapshotWriter) {
 			p.writeOperationReceipts(w)
 		}
 		if w.Version >= textHashesVersion {
-			p.writeTextHashes(w)
+			p.writeOptionalParts(w)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func (m ProgressList) writeTo(w *container.SnapshotWriter) {
 		w.Buf = append(w.Buf, e.RecordIndex)
 		w.Buf = appendLineNumber(w.Buf, w.Version, e.LineIndex)
 		w.Buf = append(w.Buf, e.Flags)
-		for _, v := range [...]uint32{e.LastShippedOffsetSeconds, e.Shipped, e.Returned, e.ReturnedAfterShipment, e.Backordered} {
+		for _, v := range [...]uint32{e.WindowRestartOffsetSeconds, e.Shipped, e.Returned, e.ReturnedAfterShipment, e.Backordered} {
 			w.Buf = binary.LittleEndian.AppendUint32(w.Buf, v)
 		}
 		if e.OrderFlags() != 0 {

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -27,12 +28,17 @@ const exactTextBits textHash = 0xff
 // instead of modified, so copies of the page can share it.
 type textHashes []textHash
 
-// hashText returns the hash of a text for this page. The page must have a receipt.
+// hashKey returns the SipHash key of the page, which must have a receipt.
 //
-// The SipHash key is the hashed idempotency key of the page's first receipt. That value is the same on all replicas,
+// The key is the hashed idempotency key of the page's original first receipt. That value is the same on all replicas,
 // never changes, and is unknown to clients, because the router derived it from the cluster's secret.
+func (p *ReceiptPage) hashKey() *allocator.Key {
+	return cmp.Or(p.purgedHashKey, &p.Receipts[0].Key)
+}
+
+// hashText returns the hash of a text for this page. The page must have a receipt.
 func (p *ReceiptPage) hashText(exact, normalized []byte) textHash {
-	key := &p.Receipts[0].Key
+	key := p.hashKey()
 	k0 := binary.LittleEndian.Uint64(key[:8])
 	k1 := binary.LittleEndian.Uint64(key[8:])
 	return textHash(siphash.Hash(k0, k1, normalized))&^exactTextBits | textHash(siphash.Hash(k0, k1, exact))&exactTextBits
@@ -53,6 +59,22 @@ func (p *ReceiptPage) addTextHashes(from *Page) {
 		if normalized := allocator.AppendNormalized(normalizedBuffer[:0], buyerID); string(normalized) != buyerID {
 			p.buyerIDHashes.set(i, len(p.Receipts), p.hashText(append(exactBuffer[:0], buyerID...), normalized))
 		}
+	}
+}
+
+// copyTextHashes gives a trimmed page the hashes of its receipts, from the page that it replaces.
+func (p *ReceiptPage) copyTextHashes(from *ReceiptPage) {
+	for i := range p.Receipts {
+		at, _ := from.Search(p.Receipts[i].RecordIndex)
+		if from.referenceHashes != nil && from.referenceHashes[at] != 0 {
+			p.referenceHashes.set(i, len(p.Receipts), from.referenceHashes[at])
+		}
+		if from.buyerIDHashes != nil && p.Receipts[i].Buyer != (allocator.BuyerHash{}) {
+			p.buyerIDHashes.set(i, len(p.Receipts), from.buyerIDHashes[at])
+		}
+	}
+	if p.textHashCount() > 0 && *from.hashKey() != p.Receipts[0].Key {
+		p.purgedHashKey = new(*from.hashKey())
 	}
 }
 
@@ -146,22 +168,29 @@ func (m *ReceiptMatcher) hasBuyer(p *ReceiptPage, at int, buyerIDHash textHash) 
 // textHashCount returns the number of hashes for which the page has allocated memory.
 func (p *ReceiptPage) textHashCount() int { return len(p.referenceHashes) + len(p.buyerIDHashes) }
 
-// writeTextHashes writes the hashes of a page to a snapshot.
-func (p *ReceiptPage) writeTextHashes(w *container.SnapshotWriter) {
+// writeOptionalParts writes the hashes of a page to a snapshot, and the fields that only a trimmed page has.
+func (p *ReceiptPage) writeOptionalParts(w *container.SnapshotWriter) {
 	w.EnsureRoom(1)
-	w.Bits(p.HasTextHashes, p.referenceHashes != nil, p.buyerIDHashes != nil)
+	w.Bits(p.HasTextHashes, p.referenceHashes != nil, p.buyerIDHashes != nil, p.purgedHashKey != nil, p.overdueWeight != 0)
 	for _, hashes := range [...]textHashes{p.referenceHashes, p.buyerIDHashes} {
 		for _, hash := range hashes {
 			w.Uint64s(uint64(hash))
 		}
 	}
+	if p.purgedHashKey != nil {
+		w.Bytes(p.purgedHashKey[:])
+	}
+	if p.overdueWeight != 0 {
+		w.Uint64s(uint64(p.overdueWeight))
+	}
 }
 
-// readTextHashes reads the output of writeTextHashes.
-func (r *tableReader) readTextHashes(p *ReceiptPage) {
-	bits := r.Bits(3)
+// readOptionalParts reads the output of writeOptionalParts.
+func (r *tableReader) readOptionalParts(p *ReceiptPage) {
+	const hasHashKey, hasOverdueWeight = 1 << 3, 1 << 4
+	bits := r.Bits(5)
 	p.HasTextHashes = bits&1 != 0
-	r.Check(bits <= 1 || p.HasTextHashes && len(p.Receipts) > 0, "bad text hashes")
+	r.Check(bits&^hasOverdueWeight <= 1 || p.HasTextHashes && len(p.Receipts) > 0, "bad text hashes")
 	for i, hashes := range [...]*textHashes{&p.referenceHashes, &p.buyerIDHashes} {
 		if bits&(2<<i) == 0 {
 			continue
@@ -169,5 +198,12 @@ func (r *tableReader) readTextHashes(p *ReceiptPage) {
 		for at := range p.Receipts {
 			hashes.set(at, len(p.Receipts), textHash(r.U64()))
 		}
+	}
+	if bits&hasHashKey != 0 {
+		p.purgedHashKey = new(allocator.Key(r.Take(len(allocator.Key{}))))
+	}
+	if bits&hasOverdueWeight != 0 {
+		p.overdueWeight = uint32(r.U64AtMost(uint64(len(p.lines)), "overdue orders"))
+		r.Check(p.overdueWeight != 0, "no overdue orders")
 	}
 }
