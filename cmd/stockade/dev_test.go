@@ -358,7 +358,7 @@ func checkDoctor(t *testing.T) {
 		}
 		findings[f.Check] = f
 	}
-	for _, check := range []string{"nodes", "versions", "shards", "replicas", "invariants", "clocks", "disks", "files", "certs", "backups"} {
+	for _, check := range []string{"nodes", "versions", "shards", "replicas", "invariants", "orders", "clocks", "disks", "files", "certs", "backups"} {
 		if findings[check].Message == "" {
 			t.Errorf("doctor printed no finding for the check %s: %s", check, r.Stdout)
 		}

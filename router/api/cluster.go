@@ -205,8 +205,8 @@ type ReturnsFor struct {
 	Seconds int64 `json:"seconds"`
 	// WasSeconds is the previous return window, in seconds. It is zero if it was not known yet.
 	WasSeconds int64 `json:"was_seconds,omitzero"`
-	// Forgets is an upper bound on the number of sales that fall outside the new window and can no longer be
-	// returned.
+	// Forgets is an upper bound on the number of sales that the new window purges. It excludes the overdue orders
+	// that stay.
 	Forgets int `json:"forgets"`
 }
 

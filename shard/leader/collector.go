@@ -20,6 +20,7 @@ type Collector struct {
 	units             *prometheus.Desc
 	liveReservations  *prometheus.Desc
 	records           *prometheus.Desc
+	overdueOrders     *prometheus.Desc
 	stateBytes        *prometheus.Desc
 	outboxMessages    *prometheus.Desc
 	expiryLag         *prometheus.Desc
@@ -44,6 +45,7 @@ func NewCollector(frontends func() []*Frontend) *Collector {
 		units:             desc("units", "Units of stock across all SKUs in the shard, by state: available, reserved, committed, safety_stock or in_transit.", "state"),
 		liveReservations:  desc("live_reservations", "Open reservations in the shard."),
 		records:           desc("records", "Records in memory. Each reservation has a record, and so does each other operation with an idempotency key. A finished record is kept for the retention period."),
+		overdueOrders:     desc("overdue_orders", "Orders that are kept after their return window because they have unshipped units. At 250,000, the shard purges the oldest."),
 		stateBytes:        desc("state_bytes", "Estimated memory used by the shard's records, indexes and buckets."),
 		outboxMessages:    desc("outbox_messages", "Unacknowledged messages to other shards."),
 		expiryLag:         desc("expiry_lag_seconds", "Delay in releasing expired reservations: how long ago the oldest unreleased one expired, in shard time."),
@@ -65,7 +67,7 @@ const maxWatchedSKUs = 1000
 // Describe implements prometheus.Collector.
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
-		c.units, c.liveReservations, c.records, c.stateBytes, c.outboxMessages, c.expiryLag,
+		c.units, c.liveReservations, c.records, c.overdueOrders, c.stateBytes, c.outboxMessages, c.expiryLag,
 		c.endedReservations, c.lateConfirms, c.transfers, c.transferredUnits, c.watchedUnits, c.shardWatchedUnits,
 	} {
 		ch <- d
@@ -156,6 +158,7 @@ func (c *Collector) collectShard(ch chan<- prometheus.Metric, shard string, st *
 	}
 	emit(c.liveReservations, prometheus.GaugeValue, float64(st.OpenReservations))
 	emit(c.records, prometheus.GaugeValue, float64(st.Records))
+	emit(c.overdueOrders, prometheus.GaugeValue, float64(st.OverdueOrders))
 	emit(c.stateBytes, prometheus.GaugeValue, float64(st.MemoryBytes))
 	emit(c.outboxMessages, prometheus.GaugeValue, float64(st.OutboxLen))
 	emit(c.expiryLag, prometheus.GaugeValue, float64(st.ExpiryLag)/1000)

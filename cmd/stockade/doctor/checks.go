@@ -73,6 +73,7 @@ func (o *observations) clusterChecks() []check {
 		{name: "replicas", run: checkReplicas, okMessage: "the replicas are caught up", measure: measureReplicas},
 		{name: "zones", run: checkZones},
 		{name: "memory", okMessage: "the nodes have memory available for new reservations", measure: measureMemory},
+		{name: "orders", run: checkOverdueOrders, okMessage: o.summarizeOverdueOrders(), measure: measureReplicas},
 		{name: "disks", okMessage: o.summarizeDisks(), measure: measureDisk},
 		{name: "network", okMessage: o.summarizeRoundTrips(), measure: measureRoundTrip},
 		{name: "invariants", run: checkInvariants, okMessage: "no invariant violations", measure: measureResponse},

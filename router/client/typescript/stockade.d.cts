@@ -732,8 +732,8 @@ export interface LastCount {
 
 /**
  * A short form of a confirmed reservation, without timestamps. It is the response to a shipment that you report after
- * the return window, when the reservation has been purged. In a `reservation.returned_late` event, it is the value of
- * `reservation`. For other cases, see `docs/operations/upgrades.md`.
+ * the reservation has been purged. In a `reservation.returned_late` event, it is the value of `reservation`. For other
+ * cases, see `docs/operations/upgrades.md`.
  */
 export interface LateReturn {
   /** The ID of the reservation. */
@@ -2850,6 +2850,9 @@ export class Stockade {
    * period (15 minutes by default), Stockade keeps only hashes of `buyer_id` and `reference`, so the response omits
    * these fields.
    *
+   * A search also finds an overdue order, which has unshipped units of a tracked SKU after its return window. A search
+   * by `buyer` finds it only if it counts toward a per-buyer limit or is a pre-order.
+   *
    * An API token with a SKU prefix cannot use this operation.
    */
   findReservations(request?: FindReservationsRequest): Promise<ReservationPage>
@@ -2865,8 +2868,9 @@ export class Stockade {
    * reservation. Stockade keeps a hash of the buyer ID, so you can still search by buyer. It also rounds the time of
    * confirmation (`ended_at`) up by less than a second.
    *
-   * After the return window, the reservation is purged. Its unshipped units stay committed, and you can still report
-   * their shipment.
+   * After the return window, the reservation is purged, unless it has unshipped units of a tracked SKU. Each shard
+   * keeps 250,000 such overdue orders, and then purges the oldest. The unshipped units of a purged order stay
+   * committed, and you can still report their shipment.
    *
    * A canceled or expired reservation stays readable for at least the retention period, and is then purged.
    *
@@ -2885,8 +2889,9 @@ export class Stockade {
    * reservation. Stockade keeps a hash of the buyer ID, so you can still search by buyer. It also rounds the time of
    * confirmation (`ended_at`) up by less than a second.
    *
-   * After the return window, the reservation is purged. Its unshipped units stay committed, and you can still report
-   * their shipment.
+   * After the return window, the reservation is purged, unless it has unshipped units of a tracked SKU. Each shard
+   * keeps 250,000 such overdue orders, and then purges the oldest. The unshipped units of a purged order stay
+   * committed, and you can still report their shipment.
    *
    * A canceled or expired reservation stays readable for at least the retention period, and is then purged.
    *
@@ -3165,8 +3170,9 @@ export class Stockade {
    * Send only `lines` to add units to the order, or only `instead_of` to remove units. An exchange is no longer
    * possible once all units have been shipped or returned.
    *
-   * Exchanges are accepted during the return window (60 days by default). The new units need available stock and are
-   * checked against their SKU's policy. The reservation's `returned` field lists the replaced units.
+   * Exchanges are accepted during the return window (60 days by default), and afterward while the order has unshipped
+   * units of a tracked SKU. The new units need available stock and are checked against their SKU's policy. The
+   * reservation's `returned` field lists the replaced units.
    *
    * To exchange a size of a limited product, set `within_limit_group`. The exchange then needs no purchase token, and
    * is allowed after `sale_ends_at`. Stock, pauses and limits still apply.
@@ -3192,8 +3198,9 @@ export class Stockade {
    * Send only `lines` to add units to the order, or only `instead_of` to remove units. An exchange is no longer
    * possible once all units have been shipped or returned.
    *
-   * Exchanges are accepted during the return window (60 days by default). The new units need available stock and are
-   * checked against their SKU's policy. The reservation's `returned` field lists the replaced units.
+   * Exchanges are accepted during the return window (60 days by default), and afterward while the order has unshipped
+   * units of a tracked SKU. The new units need available stock and are checked against their SKU's policy. The
+   * reservation's `returned` field lists the replaced units.
    *
    * To exchange a size of a limited product, set `within_limit_group`. The exchange then needs no purchase token, and
    * is allowed after `sale_ends_at`. Stock, pauses and limits still apply.
@@ -3225,8 +3232,7 @@ export class Stockade {
    * `lines` is required in two cases:
    *
    * - The reservation still has backordered units.
-   * - The return window has ended. Stockade has then purged the reservation, but still accepts the shipment if you list
-   *   its units.
+   * - Stockade has purged the reservation after its return window. It still accepts the shipment if you list its units.
    *
    * When backordered units arrive, record the restock before the shipment. If you record the shipment first, the SKU
    * shows a shortfall until you record the restock.
@@ -3254,8 +3260,7 @@ export class Stockade {
    * `lines` is required in two cases:
    *
    * - The reservation still has backordered units.
-   * - The return window has ended. Stockade has then purged the reservation, but still accepts the shipment if you list
-   *   its units.
+   * - Stockade has purged the reservation after its return window. It still accepts the shipment if you list its units.
    *
    * When backordered units arrive, record the restock before the shipment. If you record the shipment first, the SKU
    * shows a shortfall until you record the restock.
@@ -3338,7 +3343,10 @@ export class Stockade {
    *
    * Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
    * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
-   * restarts the window. After the window ends, record returned units as a restock instead.
+   * restarts the window. After the window ends, record returned goods as a restock instead.
+   *
+   * An order with unshipped units of a tracked SKU outlasts its window, up to a limit of 250,000 such overdue orders
+   * per shard. You can still return its unshipped units, which restarts the window.
    *
    * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. After a rejection,
    * you can fix the cause and retry with the same key. Without `lines`, a key is required if the request could be the
@@ -3374,7 +3382,10 @@ export class Stockade {
    *
    * Returns are accepted during the return window (60 days by default). The window starts at the confirmation. For a
    * pre-order, it starts when the last backordered unit arrives. Each shipment that you report for the reservation
-   * restarts the window. After the window ends, record returned units as a restock instead.
+   * restarts the window. After the window ends, record returned goods as a restock instead.
+   *
+   * An order with unshipped units of a tracked SKU outlasts its window, up to a limit of 250,000 such overdue orders
+   * per shard. You can still return its unshipped units, which restarts the window.
    *
    * **Idempotency.** An `Idempotency-Key` is required with `lines`. The refund number is a good key. After a rejection,
    * you can fix the cause and retry with the same key. Without `lines`, a key is required if the request could be the

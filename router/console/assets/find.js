@@ -92,7 +92,7 @@ export function find(/** @type {string} */ asked = '') {
     title: 'Orders', sku: live.sku,
     update(m) {
       const returns = m.cluster.returns_for_seconds;
-      text(known, `Confirmed orders are kept ${returns ? `for ${duration(1000 * returns)}` : 'until their return window ends'}, and canceled or expired orders for ${duration(1000 * m.cluster.retention_seconds)}. Rejected requests are not listed.`);
+      text(known, `Confirmed orders are kept ${returns ? `for ${duration(1000 * returns)}` : 'until their return window ends'}, and canceled or expired orders for ${duration(1000 * m.cluster.retention_seconds)}. Unshipped orders are kept longer. Rejected requests are not listed.`);
     },
     element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Orders')), el('form.search', {onsubmit(event) { event.preventDefault(); again(); }}, input, button), found, known, people, stories, preordered.element),
   };

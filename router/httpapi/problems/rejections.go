@@ -35,7 +35,7 @@ const (
 	reenterShortageAdvice     = "Repeat the missing restocks and returns, and then retry with the same key."
 	canceledOrderAdvice       = "Do not send the goods. If they have left the warehouse, recall them, or remove their units with /adjust on the admin port."
 	restockInsteadAdvice      = "If the returned units can be sold again, add them with /restock on the admin port."
-	lateReturnAdvice          = "If the units never left the warehouse, they are still committed, so first report their shipment. " + restockInsteadAdvice
+	lateReturnAdvice          = "If the units never left the warehouse and the order has been purged, they are still committed, so first report their shipment. " + restockInsteadAdvice
 )
 
 // noShipmentDetailByOp has the details for the requests that take all shipped units of an order without a shipment.
@@ -176,7 +176,7 @@ var rejectionDefinitions = []definition{
 		Explanation: api.Explanation{
 			Status: http.StatusGone,
 			Title:  "Return window ended",
-			What:   "Units can be returned only during the return window (--returns-for, 60 days by default). The window starts at the last shipment, or at confirmation if no shipment was reported. For a backorder that has not shipped, it starts when the last unit arrives.",
+			What:   "Shipped units can be returned only during the return window (--returns-for, 60 days by default). The window starts at the last shipment that was reported for the order, or else at confirmation. Unshipped units of a tracked SKU stay returnable, unless the shard has purged the order at its limit of overdue orders.",
 			Do:     lateReturnAdvice,
 		},
 	},

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"stockade/allocator"
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/settings"
@@ -27,9 +28,10 @@ movements are retained.
 After you have run this command, the cluster ignores the nodes' --returns-for
 setting. Until then, that setting can only lengthen the window.
 
-Shortening the window permanently purges the records of older sales. The command
-shows how many sales are affected and asks for confirmation. Without a terminal,
-you must pass --yes to shorten the window.`,
+Shortening the window permanently purges the records of older sales. Orders with
+unshipped units stay, up to a limit per shard. The command shows how many sales
+would be purged and asks for confirmation. Without a terminal, you must pass --yes
+to shorten the window.`,
 		Example:   "  stockade cluster set returns-for 30d",
 		Args:      cobra.ExactArgs(2),
 		ValidArgs: []string{"returns-for"},
@@ -59,6 +61,7 @@ you must pass --yes to shorten the window.`,
 		if planned.Seconds >= planned.WasSeconds && planned.Forgets == 0 {
 			return cli.Preview{Document: planned}, nil
 		}
+		fmt.Fprintf(w, "Orders with unshipped units would stay, up to %s per shard.\n", wording.Thousands(allocator.MaxOverdueOrders))
 		return cli.Preview{Phrase: cli.FormatSecondsInLargestUnit(planned.Seconds), Document: planned}, nil
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
