@@ -35,6 +35,7 @@ func TestPreviewOfDeliveryListsSideEffects(t *testing.T) {
 		"ended":     {`"on_hand":0,"sale_ends_at":"1999-01-02T00:00:00Z",` + pastDraw, nil},
 		"scheduled": {`"on_hand":0,"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60`, nil},
 		"partial":   {`"on_hand":0,"backorder_limit":10`, reopened("partial", 10, 4)},
+		"stocked":   {`"on_hand":20,"backorder_limit":10`, nil},
 		"surplus":   {`"on_hand":0,"backorder_limit":3`, reopened("surplus", 3, 3)},
 	} {
 		h.do("PUT", "/v1/skus/"+sku, "{"+c.definition+"}").wantStatus(http.StatusCreated)

@@ -7,14 +7,29 @@ import "stockade/router/api"
 // noteDelivery notes the effects of a delivery that adds units.
 func (p *Plan) noteDelivery(units int64) {
 	before, after := p.Before, p.After
-	if row := p.Change.Row; row == nil || !row.SetsBackorderLimit { // Such a row would restore a lowered limit.
+	restoresLimit := p.Change.Row != nil && p.Change.Row.SetsBackorderLimit // Such a row would restore a lowered limit.
+	if !restoresLimit && !before.sellsFromStock() {
 		p.ReopenedPreorders = min(units, before.Settings.BackorderLimit)
 	}
 	// After the draw, expired reservations leave a few units of a SKU that has sold out. An unknown stock counts as none.
-	left := before.ReservableUnits()
-	isSoldOut := left == 0 || (left < units && p.now >= after.openToAllAt())
+	left, offered := before.ReservableUnits(), units-before.promisedUnits()
+	isSoldOut := left == 0 || (left < offered && p.now >= after.openToAllAt())
 	// A pause makes no difference, because resuming the SKU starts no draw.
-	p.FollowsSoldOutDraw = isSoldOut && after.hasDraw() && after.isInSaleWindow(p.now)
+	p.FollowsSoldOutDraw = offered > 0 && isSoldOut && after.hasDraw() && after.isInSaleWindow(p.now)
+}
+
+// sellsFromStock reports whether the SKU is known to have units in stock and no backorders, so that no buyer uses its backorder limit.
+func (s *State) sellsFromStock() bool {
+	return s.Stock != nil && s.Stock.Backordered == 0 && s.Stock.freeUnits() > 0
+}
+
+// promisedUnits returns how many incoming units are certain to go to the shortfall and the waitlist. The shards report only the
+// number of waitlist entries, each of which wants at least one unit.
+func (s *State) promisedUnits() int64 {
+	if s.Stock == nil {
+		return 0
+	}
+	return s.Shortfall() + s.Stock.WaitlistEntries
 }
 
 // SideEffects returns the side effects of the plan, or nil. Groups.Shared has those that span SKUs.

@@ -19,7 +19,7 @@ type Summary struct {
 	Divergence string
 
 	objections   []api.Objection // One for each code, with the detail of its first SKU.
-	openings     [openingCount]affectedSKUs
+	openings     [openingCount]openedSKUs
 	oldWaitlists affectedSKUs
 	ofDeliveries *api.SideEffects
 
@@ -38,6 +38,30 @@ func (a *affectedSKUs) add(sku string, amount int64) {
 	a.total += amount
 }
 
+// openedSKUs are the SKUs that have the same opening.
+type openedSKUs struct {
+	all, unpaused, paused affectedSKUs
+}
+
+func (o *openedSKUs) add(sku *State) {
+	units := sku.ReservableUnits()
+	o.all.add(sku.SKU, units)
+	if sku.Paused {
+		o.paused.add(sku.SKU, units)
+	} else {
+		o.unpaused.add(sku.SKU, units)
+	}
+}
+
+// describe returns the warning. If some SKUs are not paused, it counts only their units, because no others go on sale yet.
+func (o *openedSKUs) describe(format string) string {
+	if o.paused.names == nil || o.unpaused.names == nil {
+		return fmt.Sprintf(format, DescribeUnits(o.all.total, o.all.names))
+	}
+	return fmt.Sprintf(format, DescribeUnits(o.unpaused.total, o.unpaused.names)) +
+		fmt.Sprintf(" The change also affects %s (%s), once resumed.", wording.Count(len(o.paused.names), "paused SKU"), listNames(o.paused.names))
+}
+
 // Add adds the plan of one SKU. A rejected SKU has neither objections nor notes, because it does not change.
 func (s *Summary) Add(p *Plan) {
 	sku := p.Change.SKU
@@ -50,7 +74,7 @@ func (s *Summary) Add(p *Plan) {
 	s.AddObjections(p.Objections)
 	s.Groups.Add(p)
 	if p.Opening != AdmitsNobody { // A SKU without units can count too, because it can be restocked and its waitlist can be joined.
-		s.openings[p.Opening].add(sku, p.After.ReservableUnits())
+		s.openings[p.Opening].add(p.After)
 	}
 	if p.WaitlistAheadOfStart > 0 {
 		s.oldWaitlists.add(sku, p.WaitlistAheadOfStart)
@@ -125,16 +149,16 @@ func (s *Summary) Objections() []api.Objection {
 func (s *Summary) OpeningCheck() api.OpeningCheck {
 	check := api.OpeningCheck{
 		Objections:       s.Objections(),
-		InterruptedDraws: s.openings[InterruptedDraw].names,
+		InterruptedDraws: s.openings[InterruptedDraw].all.names,
 		Divergence:       s.Divergence,
 		OldWaitlist:      DescribeWaitlistsAheadOfStart(s.oldWaitlists.total, s.oldWaitlists.names),
 		SideEffects:      s.sideEffects(),
 	}
-	for opening, affected := range s.openings {
-		if len(affected.names) > 0 {
-			check.SKUs += len(affected.names)
-			check.Units += affected.total
-			check.Warning = warnings.Join(check.Warning, fmt.Sprintf(openingFormats[opening], DescribeUnits(affected.total, affected.names)))
+	for opening := range s.openings {
+		if opened := &s.openings[opening]; len(opened.all.names) > 0 {
+			check.SKUs += len(opened.all.names)
+			check.Units += opened.all.total
+			check.Warning = warnings.Join(check.Warning, opened.describe(openingFormats[opening]))
 		}
 	}
 	return check
