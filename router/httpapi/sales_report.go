@@ -82,6 +82,11 @@ func (c *call) readSalesPage(timeRange history.Period, after string, limit int) 
 	for i := range current {
 		bySKU[current[i].SKU] = &current[i]
 	}
+	if group := c.query.Get("limit_group"); group != "" {
+		sales = slices.DeleteFunc(slices.Clone(sales), func(s history.SKUSales) bool {
+			return bySKU[s.SKU] == nil || bySKU[s.SKU].LimitGroup != group
+		})
+	}
 	data := make([]api.SKUSale, len(sales))
 	const parallel = 4 // The summary of a draw, or of sales from before format 9, may query all nodes.
 	err = router.InParallel(parallel, len(sales), func(i int) error {

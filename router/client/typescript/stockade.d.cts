@@ -1612,10 +1612,14 @@ export interface Shortage {
 export interface SideEffects {
   /**
    * The SKUs that have sold out in a draw, and whose new units would be sold without another draw. After the draw, a
-   * SKU counts as sold out if it has fewer units left than the delivery adds.
+   * SKU counts as sold out if it has fewer units left than the delivery adds. That leaves out the units for a
+   * shortfall, and one unit for each waitlist entry.
    */
   sold_out_draws?: string[]
-  /** The SKUs for which a delivery makes room for further pre-orders. */
+  /**
+   * The SKUs for which a delivery makes room for further pre-orders. The list omits a SKU that still has units in
+   * stock.
+   */
   reopened_preorders?: ReopenedPreorders[]
   /** The limit groups that SKUs join, and that already have SKUs outside the request. */
   shared_groups?: string[]
@@ -2689,6 +2693,11 @@ export interface ListSalesRequest {
   cursor?: string | undefined
   /** The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC. */
   time_zone?: string | undefined
+  /**
+   * Lists only the SKUs that are now in this limit group. A page can then be short or empty, although more pages
+   * follow.
+   */
+  limit_group?: string | undefined
 }
 
 export interface GetHistoryRequest {

@@ -1967,6 +1967,8 @@ class Stockade extends Client
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
      * @param string|null $time_zone The IANA time zone of the times in an export, such as `Europe/Berlin`. The default
      *     is UTC.
+     * @param string|null $limit_group Lists only the SKUs that are now in this limit group. A page can then be short or
+     *     empty, although more pages follow.
      * @return SalesPage
      */
     public function listSales(
@@ -1975,6 +1977,7 @@ class Stockade extends Client
         ?int $limit = null,
         ?string $cursor = null,
         ?string $time_zone = null,
+        ?string $limit_group = null,
     ): array {
         return $this->send('GET', '/v1/sales', \get_defined_vars(), responseFields: ['since', 'until']);
     }
