@@ -6,6 +6,7 @@ import "net/http"
 func (b *browser) checkDemoHasNoDeadEnd() {
 	b.runSteps(
 		step{"only leader", b.checkFailoverButtonOfOnlyLeader},
+		step{"sale with a node down", b.checkSaleWithNodeDown},
 		step{"outage", b.checkStartAfterOutage},
 		step{"first token", b.checkFirstTokenInDemo},
 	)

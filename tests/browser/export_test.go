@@ -8,6 +8,12 @@ import (
 	"strings"
 )
 
+// keepDownloads is a script that keeps a file in the page instead of saving it.
+const keepDownloads = `{
+	URL.createObjectURL = (blob) => { window.savedBlob = blob; return '' };
+	HTMLAnchorElement.prototype.click = function () { window.savedName = this.download };
+} 0`
+
 // checkExports checks that each Export button saves a workbook for what its page shows.
 func (b *browser) checkExports() {
 	b.callAPI("POST", b.adminURL+"/v1/skus/import", "sku,qty\n000417,5\n", nil)
@@ -19,11 +25,7 @@ func (b *browser) checkExports() {
 		{"diary?search=000417", `document.querySelector('.diary tbody tr')`, "audit-log.xlsx", "000417"},
 	} {
 		b.visit("/#/"+export.path, export.ready)
-		// Keep the file in the page instead of saving it.
-		eval[any](b, `{
-			URL.createObjectURL = (blob) => { window.savedBlob = blob; return '' };
-			HTMLAnchorElement.prototype.click = function () { window.savedName = this.download };
-		} 0`)
+		eval[any](b, keepDownloads)
 		if strings.HasPrefix(export.path, "skus") {
 			b.clickButton("Download")
 		}

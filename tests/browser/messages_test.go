@@ -25,8 +25,10 @@ func (b *browser) checkMessageWording() {
 	b.chooseFromMenu(".chosen", "Set start")
 	b.fill("dialog [name=at]", "2032-01-01T00:00")
 	b.clickButton("Save")
-	expectIn(".selected-sku", "“Sale ends at” must be later than the start of the sale")
-	expectIn(".selected-sku", "remove the start and the draw to call off a scheduled sale.")
+	expectIn("dialog[open]", "“Sale ends at” must be later than the start of the sale")
+	b.fill("dialog [name=end]", "2032-01-02T00:00")
+	b.clickButton("Save")
+	b.waitForMessage("The sale ends Fri, 2 Jan 2032")
 
 	b.clickButton("Create SKU")
 	b.fill("dialog [name=sku]", "bowl")

@@ -185,9 +185,8 @@ func (b *browser) checkDrawsEndedDuringStop() {
 	b.visit("/#/skus", `document.body.innerText.includes('All sales are stopped')`)
 	b.clickButton("Resume")
 	b.clickButton("Resume all sales")
-	b.waitForTexts(".paused-skus li", "oar-1", "oar-2")
+	b.waitForTexts("dialog[open] .sku-choice li", "oar-1", "oar-2")
 	b.checkViewModes("paused-after-stop")
-	b.clickButton("Continue")
 	b.clickButton("Resume with a new draw")
 	b.waitForMessage("2 SKUs resumed, with a new draw")
 	b.waitFor(noDialog)
@@ -227,7 +226,7 @@ func (b *browser) checkUrgentChanges() {
 func (b *browser) checkPauseWithoutMatch() {
 	b.visit("/#/skus", skuListReady)
 	message := eval[string](b, `import('./console/actions.js')
-		.then(({setPaused}) => setPaused({name: 'them', select: {search: 'no-such-sku'}}, true))
+		.then(({pause}) => pause({name: 'them', select: {search: 'no-such-sku'}}))
 		.then(() => '', (error) => error.message)`)
 	if message == "" || strings.Contains(message, "block the data port") {
 		b.t.Errorf("the pause failed with %q, want only the server's error", message)

@@ -83,7 +83,7 @@ func (b *browser) checkResumeAfterFailedCheck() {
 }
 
 func (b *browser) checkResumeWithNewDraw() {
-	// The sale ends too early for a new draw, so the SKU must stay paused.
+	// The sale ends too early for a new draw, so the SKU must stay paused until the user has removed the end.
 	end := b.shardTime("racer").Add(time.Hour).Format(time.RFC3339)
 	b.callAPI("PATCH", b.adminURL+racerPath, `{"sale_ends_at":"`+end+`"}`, nil)
 	b.clickButton("Pause racer")
@@ -91,10 +91,10 @@ func (b *browser) checkResumeWithNewDraw() {
 	b.waitForObjection("interrupted-draw", "racer")
 	b.checkViewModes("offer-of-new-draw")
 	b.clickButton("Resume with a new draw")
-	b.waitForText("Sales were not resumed")
+	b.waitForText("“Sale ends at” must be")
 	b.screenshotViewport("light-new-draw")
 	b.expectRacerStatus("paused")
-	b.callAPI("PATCH", b.adminURL+racerPath, `{"sale_ends_at":null}`, nil)
+	b.click("dialog [name=remove_end]")
 	b.clickButton("Resume with a new draw")
 	b.waitForMessage("racer resumed, with a new draw")
 	b.expectRacerStatus("not_open")
@@ -107,7 +107,6 @@ func (b *browser) checkResumeAllWithNewDraw() {
 	b.clickButton("Resume all sales")
 	b.waitForText("Sales resumed, but racer is paused")
 	b.expectRacerStatus("paused")
-	b.clickButton("Continue")
 	b.clickButton("Resume with a new draw")
 	b.waitForMessage("racer resumed, with a new draw")
 	b.expectRacerStatus("not_open")
@@ -138,6 +137,7 @@ func (b *browser) checkStartAfterEnd() {
 	b.chooseFromMenu(".chosen", "Set start")
 	b.clickButton("Save")
 	b.waitForText("Admit waiting buyers?") // Without its end, the sale would reopen with the past start.
+	b.waitForTexts("dialog[open]:last-of-type .main", "Cancel")
 	b.clickButton("Cancel")
 	b.fill("dialog [name=at]", "2099-01-05T20:00")
 	b.clickButton("Save")
@@ -214,7 +214,7 @@ func (b *browser) checkDivergingSizes() {
 
 	b.clickButton("Pause clog-41")
 	b.clickButton("Resume clog-41")
-	b.waitForText(`"clog" with different start times`)
+	b.waitForText("The other SKUs of the limit group keep their start")
 	b.screenshotViewport("light-diverging-draw")
 	b.clickButton("Cancel")
 }

@@ -19,7 +19,7 @@ func (b *browser) searchSKUs(search string, rows int) {
 // selectShownSKUs selects every row of the list.
 func (b *browser) selectShownSKUs() {
 	b.t.Helper()
-	eval[any](b, `document.querySelector('thead input').click()`)
+	eval[any](b, `document.querySelector('thead input:not(:checked)')?.click()`)
 }
 
 // waitForRejected waits until exactly the given SKUs are selected, and each is listed with a reason.

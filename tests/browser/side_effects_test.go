@@ -142,6 +142,7 @@ func (b *browser) checkRepeatedImportOfPreorders() {
 		b.setImportOption("numbers", "delivery")
 		b.setImportOption("delivery", "DN-8")
 	}
+	b.mustBuy(`{"sku":"sled","quantity":4}`)
 	b.visit("/#/skus", skuListReady)
 	preview()
 	b.expectButtons([]string{"Import 1 SKU"}, nil)

@@ -73,10 +73,14 @@ func (b *browser) checkSecondDrop() {
 	b.fill("dialog [name=at]", b.fieldTime(b.shardTime("demo").Add(time.Hour).Truncate(time.Minute)))
 	b.fill("dialog [name=draw_seconds]", "90")
 	b.clickButton("Save")
-	b.waitForObjection("old-waitlist", "1 other SKU")
+	b.waitForText("3 waitlist entries of 2 SKUs")
 	b.checkViewModes("old-waitlist")
-	b.allow("old-waitlist")
-	b.clickButton("Apply change")
+	b.clickButton("Prepare next drop")
+	b.waitFor(`document.querySelector('dialog [name=start]').value === document.querySelector('dialog [name=at]').value`)
+	b.waitForText("Clear the waitlists (3 waiting)")
+	b.clickButton("Cancel")
+	b.clickButton("Save")
+	b.clickButton("Serve the waitlist first")
 	b.waitForText(", for 1 min 30 s")
 	b.checkViewModes("second-drop")
 
@@ -205,7 +209,7 @@ func (b *browser) checkTwoDrawsWithCrowd() {
 	b.fill("dialog [data-sku=crest-11]", "5")
 	b.checkViewModes("next-drop-dialog")
 	for _, failure := range []struct{ path, body, message string }{
-		{"v1/bulk?allow", "sale_starts_at", "Setting the start did not finish"},
+		{"v1/bulk", "sale_starts_at", "Setting the start did not finish"},
 		{"/waitlist", "", "Clearing the waitlist of crest-7 did not finish"},
 		{"/buyers", "", "Resetting the limits did not finish"},
 	} {
@@ -253,7 +257,7 @@ func (b *browser) advanceClock(to time.Time) {
 func (b *browser) failNextWrite(path, body string, isApplied bool) {
 	b.t.Helper()
 	eval[any](b, fmt.Sprintf(`{ const send = fetch; window.fetch = async (path, how) => {
-		const isWrite = ['POST', 'DELETE'].includes(how?.method) && !path.includes('dry_run');
+		const isWrite = ['POST', 'DELETE'].includes(how?.method) && !/dry_run|bulk.check/.test(path);
 		if (!isWrite || !path.includes(%q) || !String(how.body).includes(%q)) return send(path, how);
 		window.fetch = send;
 		if (%t) await (await send(path, how)).text();

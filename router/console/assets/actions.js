@@ -1,24 +1,24 @@
 // What can be done with SKUs, and taken back. Each act is one request, which the node finishes whatever becomes of this page.
 //
 // A target is what an act is about: {name, select, one}. name is how buttons and dialogs call it, select has the fields of the request that
-// say the same, and one is the SKU if there is only that. If the target has a function onDone, it is called when a change has ended.
+// say the same, and one is the SKU if there is only that. If the target has a function onDone, it gets the change that has ended.
 // A target of several SKUs has their summaries, if the page has loaded them all. A limit group also has its SKUs as members, and the
 // settings on which they agree as shared. Its dialogs list the SKUs (sku-choice.js).
-import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, skuLink, text, units, when} from './ui.js';
+import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, newKey, request, say, skuLink, text, units, when} from './ui.js';
 import {askToDelete} from './delete-dialog.js';
 import {importDelivery, listSelection} from './delivery.js';
 import {PAUSE_DURING_DRAW, drawChange, drawField, isDrawing} from './draw.js';
-import {askForNextDrop, confirmSideEffects, describePaused} from './drop-dialog.js';
-import {MAX_COMPARED_SKUS, findLastPause} from './last-pause.js';
+import {MAX_DROP_SKUS, askForNextDrop, confirmSideEffects, describePaused} from './drop-dialog.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {menu} from './menu.js';
 import {describeIncluded, movementTimeQuestion} from './movement-time.js';
-import {canOfferNewDraw, offerNewDraw} from './new-draw.js';
 import {withAllow} from './objections.js';
+import {askWhetherToClear, confirmApartFromWaitlist} from './old-waitlist.js';
 import {askOnObjection, checkChange, confirmCheck, openingNotice, warningsOf} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {confirmUnchecked, preorderLimits} from './restock-review.js';
-import {removeEndOption} from './sale-end.js';
+import {resumeLastPause} from './resume.js';
+import {checkSchedule, describeNewEnd, inputTime, saleEndFields} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
 import {askWhatShipped} from './shipment-dialog.js';
 import {confirmShortfall, describeShortfall} from './shortfall.js';
@@ -115,20 +115,15 @@ function knownSKUs(target) {
 
 // change applies a bulk change, after a question if the server objects or warns.
 async function change(/** @type {{select: object}} */ target, /** @type {object} */ act, /** @type {string | Function} */ done) {
-  const hasCheck = act.paused === false || Boolean(act.rules);
-  const check = hasCheck ? await checkChange({...target.select, ...act}) : {};
-  const wasWarned = hasCheck && !check.emergency;
-  if (act.paused === false && canOfferNewDraw(check)) {
-    const {allow, suffix} = await offerNewDraw(check);
-    return sendChange(target, act, done + suffix, {allow, wasWarned});
-  }
+  const check = act.rules ? await checkChange({...target.select, ...act}) : {};
+  const wasWarned = Boolean(act.rules) && !check.emergency;
   return sendChange(target, act, done, {allow: await confirmCheck(check), wasWarned});
 }
 
 // reportChange returns the functions that report the result of a change.
 const reportChange = (target, act, done, wasWarned = false) => ({
   onDone(result) {
-    target.onDone?.();
+    target.onDone?.(act);
     tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused, wasWarned});
   },
   onInterrupted(progress) {
@@ -280,9 +275,6 @@ function limit(whole) {
   });
 }
 
-// inputTime formats a time, which may be absent, for an input that has no seconds.
-const inputTime = (/** @type {string | undefined} */ at) => (at ? local(at).slice(0, 16) : '');
-
 const endNowOption = () => el('label.option', {}, el('input', {name: 'now', type: 'checkbox'}), ' End now',
   el('small.note', {}, 'A sale that has not started also loses its start and its draw.'));
 
@@ -332,7 +324,7 @@ const addResults = (first, second) => ({
 });
 
 // timed sets when a sale opens or ends. To take that away is a choice of its own: half a time must not open a sale.
-// A start can have a draw, and can remove the end.
+// A start can have a draw, and can move or remove the end.
 const timed = (key, verb, without) => (whole) => {
   const target = withSKUChoice(whole, 'SKUs to change');
   return askForTime({key, verb, without}, target, target.one ?? target.shared);
@@ -346,44 +338,64 @@ function describeStillPaused(target) {
 
 const NEXT_DROP_HINT = 'A new start keeps the buyers’ used limits and the waitlist. To start afresh, use “Next drop” instead.';
 
+// hasHadSale reports whether earlier buyers of a SKU may have used their limit, or are on its waitlist.
+const hasHadSale = (sku) => sku.committed > 0 || sku.waiting > 0 || Date.parse(sku.sale_starts_at) <= serverNow();
+
+// reschedule applies a new start or end. If that would serve an old waitlist first, it offers “Next drop” instead.
+async function reschedule(target, rules, done) {
+  const check = await checkSchedule({...target.select, rules});
+  const offersDrop = Boolean(check.old_waitlist) && !check.emergency && knownSKUs(target)?.length <= MAX_DROP_SKUS;
+  if (offersDrop && await askWhetherToClear(check)) return nextDrop(target, rules);
+  const allow = await (offersDrop ? confirmApartFromWaitlist(check) : confirmCheck(check));
+  return sendChange(target, {rules}, done, {allow, wasWarned: !check.emergency});
+}
+
 // askForTime opens the dialog of timed. current has the settings that the dialog shows.
-const askForTime = ({key, verb, without}, target, current) => ask({
-  title: `Set sale ${verb} for ${target.name}`, send: 'Save',
-  text: key === 'sale_starts_at' && knownSKUs(target)?.some((sku) => sku.max_per_buyer) ? NEXT_DROP_HINT : '',
-  fields: [
-    field(`Date and time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`, {name: 'at', type: 'datetime-local', value: inputTime(current?.[key])}),
-    key === 'sale_starts_at' ? drawField({seconds: current?.draw_seconds, forSeveralSKUs: !target.one && !current?.draw_seconds}) : endNowOption(),
-    key === 'sale_starts_at' ? removeEndOption(target.one ? [target.one] : target.summaries) : null,
-    el('label', {}, el('input', {name: 'none', type: 'checkbox'}), ` ${without}`),
-    target.choice,
-  ],
-  done(values) {
-    const {none} = values;
-    if (values.now && none) throw new Error('Select either “End now” or “No end time”.');
-    if (values.now) return endNow(target);
-    // An unedited time keeps its seconds, because even a slightly different start would be a new draw.
-    const stored = current?.[key];
-    const at = values.at === inputTime(stored) ? stored : values.at;
-    if (!at && !none) throw new Error('Enter a date and a time.');
-    if (key === 'sale_ends_at' && !none && new Date(at) < serverNow()) throw new Error(`${when(at)} is in the past. Enter a future time, or select “End now”.`);
-    const draw = drawChange(values, current);
-    const rules = {[key]: none ? null : new Date(at).toISOString(), ...draw.rules};
-    const result = none ? `updated: ${without.toLowerCase()}` : `scheduled to ${verb} ${when(at)}${draw.suffix}`;
-    if (values.remove_end) rules.sale_ends_at = null;
-    const remarks = [values.remove_end && 'The end time was removed.', key === 'sale_starts_at' && describeStillPaused(target)];
-    return change(target, {rules}, (skus) => [`${skus} ${result}.`, ...remarks].filter(Boolean).join(' '));
-  },
-});
+function askForTime({key, verb, without}, target, current) {
+  const isStart = key === 'sale_starts_at';
+  const end = isStart ? saleEndFields(target.one ? [target.one] : target.summaries) : null;
+  ask({
+    title: `Set sale ${verb} for ${target.name}`, send: 'Save',
+    text: isStart && knownSKUs(target)?.some((sku) => sku.max_per_buyer && hasHadSale(sku)) ? NEXT_DROP_HINT : '',
+    fields: [
+      field(`Date and time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`, {name: 'at', type: 'datetime-local', value: inputTime(current?.[key])}),
+      isStart ? drawField({seconds: current?.draw_seconds, forSeveralSKUs: !target.one && !current?.draw_seconds}) : endNowOption(),
+      el('label', {}, el('input', {name: 'none', type: 'checkbox'}), ` ${without}`),
+      end?.element,
+      target.choice,
+    ],
+    done(values) {
+      const {none} = values;
+      if (values.now && none) throw new Error('Select either “End now” or “No end time”.');
+      if (values.now) return endNow(target);
+      // An unedited time keeps its seconds, because even a slightly different start would be a new draw.
+      const stored = current?.[key];
+      const at = values.at === inputTime(stored) ? stored : values.at;
+      if (!at && !none) throw new Error('Enter a date and a time.');
+      if (!isStart && !none && new Date(at) < serverNow()) throw new Error(`${when(at)} is in the past. Enter a future time, or select “End now”.`);
+      const draw = drawChange(values, current);
+      const rules = {[key]: none ? null : new Date(at).toISOString(), ...draw.rules, ...end?.rules()};
+      const result = none ? `updated: ${without.toLowerCase()}` : `scheduled to ${verb} ${when(at)}${draw.suffix}`;
+      const remarks = isStart ? [describeNewEnd(rules), describeStillPaused(target)] : [];
+      return reschedule(target, rules, (skus) => [`${skus} ${result}.`, ...remarks].filter(Boolean).join(' '));
+    },
+  });
+}
 
 const shipped = (target) => askWhatShipped(target, (act, done) => change(target, act, done));
 
 const remove = (target) => askToDelete(target, (allow) => sendChange(target, {delete: true}, 'deleted', {allow}));
 
-// setPaused pauses or resumes SKUs. Only a limit group has a dialog, so the message also mentions a running draw.
-export async function setPaused(target, paused) {
-  const pausesDraw = paused && !target.members && knownSKUs(target)?.some(isDrawing);
-  const done = pausesDraw ? (skus) => `${skus} paused. ${PAUSE_DURING_DRAW}` : paused ? 'paused' : 'resumed';
-  return (await change(target, {paused}, done)).ended;
+// pause pauses SKUs. Only a limit group has a dialog, so the message also mentions a running draw.
+export async function pause(target) {
+  const pausesDraw = !target.members && knownSKUs(target)?.some(isDrawing);
+  const done = pausesDraw ? (skus) => `${skus} paused. ${PAUSE_DURING_DRAW}` : 'paused';
+  return (await change(target, {paused: true}, done)).ended;
+}
+
+/** @type {import('./resume.js').Send} */
+export async function sendResume(target, allow, ending = '.') {
+  return (await sendChange(target, {paused: false}, (skus) => `${skus} resumed${ending}`, {allow, wasWarned: true})).ended;
 }
 
 // pauseGroup pauses the SKUs of a limit group.
@@ -391,47 +403,19 @@ function pauseGroup(whole) {
   const target = withSKUChoice(whole, 'SKUs to pause', {only: (sku) => !sku.paused});
   const drawNotice = knownSKUs(target).some(isDrawing) ? openingNotice(PAUSE_DURING_DRAW) : null;
   ask({
-    title: `Pause ${target.name}?`, send: 'Pause', fields: [drawNotice, target.choice], done: () => setPaused(target, true),
+    title: `Pause ${target.name}?`, send: 'Pause', fields: [drawNotice, target.choice], done: () => pause(target),
     text: 'Nobody can reserve a paused SKU. Buyers can still pay for the units that they have reserved.',
   });
 }
 
-// listPaused returns the names of a target's paused SKUs.
-async function listPaused(target) {
-  const known = knownSKUs(target);
-  if (known) return known.filter((sku) => sku.paused).map(({sku}) => sku);
-  const {skus, filter, expect: _expect, ...search} = target.select;
-  const conditions = new Set([...filter ? filter.split(',') : [], 'paused']);
-  if (conditions.has('not_paused')) return [];
-  const paused = await listSelection({...search, filter: [...conditions].join(',')});
-  const named = new Set(skus ?? paused);
-  return paused.filter((sku) => named.has(sku));
-}
+const pauseSKUs = (target) => (target.members ? pauseGroup(target) : pause(target));
 
-const confirmLargeResume = (target) => ask({
-  title: `Resume ${target.name}?`, send: 'Resume', done: () => setPaused(target, false),
-  fields: [openingNotice('This also resumes any SKU that was paused separately, for example for a defect.')],
-});
+const resumeSKUs = (target) => resumeLastPause(target, knownSKUs(target), sendResume);
 
-// resumeSKUs reverts the last pause of a target. A selection gets the dialog of a limit group if its SKUs were paused separately.
-async function resumeSKUs(whole) {
-  const paused = await listPaused(whole);
-  if (paused.length > MAX_COMPARED_SKUS) return confirmLargeResume(whole);
-  const chosen = await findLastPause(paused);
-  const isOnePause = chosen.length === paused.length;
-  if (isOnePause && !whole.members) return setPaused(whole, false);
-  const target = withSKUChoice({...whole, members: paused.map((sku) => ({sku}))}, 'SKUs to resume', {isChecked: (sku) => chosen.includes(sku)});
-  ask({
-    title: `Resume ${target.name}?`, send: 'Resume', fields: [target.choice], done: () => setPaused(target, false),
-    text: isOnePause ? '' : 'The unselected SKUs may have been paused for another reason. They stay paused unless you select them.',
-  });
-}
-
-const pauseSKUs = (target) => (target.members ? pauseGroup(target) : setPaused(target, true));
-
-async function nextDrop(target) {
-  await askForNextDrop(await listSelection(target.select));
-  target.onDone?.();
+// nextDrop opens the dialog “Next drop”. rules has the schedule that the user has already entered.
+async function nextDrop(target, rules = {}) {
+  await askForNextDrop(await listSelection(target.select), {rules});
+  target.onDone?.({});
 }
 
 const DIALOGS = {Restock: restock, Limit: limit, Opens: timed('sale_starts_at', 'start', 'No start time (on sale immediately, without a draw)'), Ends: timed('sale_ends_at', 'end', 'No end time'), Drop: nextDrop, Shipped: shipped, Delete: remove};

@@ -65,6 +65,13 @@ function describeReconciliation(/** @type {Record<string, any>} */ audit) {
   return `${result} Current stock: ${figures.join(', ')}.${backordered}`;
 }
 
+// startOfLatestSale returns the SKU's start if an earlier sale had sold out by then, and otherwise the history's first request.
+function startOfLatestSale(h, start) {
+  const startMs = Date.parse(start);
+  const endMs = Math.min(serverNow(), Date.parse(h.data.at(-1).at) + 1000 * h.step_seconds);
+  return Date.parse(h.sold_out_at) < startMs && startMs < endMs ? start : h.data[0].at;
+}
+
 export function after(name) {
   const range = timeRange('Latest sale');
   const source = {seconds: [], notes: [], name};
@@ -87,7 +94,7 @@ export function after(name) {
     reconciliation, el('section.sku-changes', {}, el('h2', {}, 'Changes'), list.element));
   let shown;
   let long; // The history of all days is read at most once.
-  let sku; // The SKU is read at most once, and only if it may be a bundle.
+  let sku; // The SKU is read at most once, and only if it may be a bundle or has sold out.
   const incomplete = incompleteNotice();
   const readPath = pageReader();
   const read = (since, until) => readPath(skuPath(name, '/history'), {since, until}, LONG_TIMEOUT).catch((error) => {
@@ -110,7 +117,7 @@ export function after(name) {
       text(lead, 'This SKU does not exist, and has no reservation requests on record for this period.');
       return;
     }
-    if (!h.deleted && !h.data.some((r) => r.held || r.sold)) sku ??= await readPath(skuPath(name));
+    if (!h.deleted && (h.sold_out_at || !h.data.some((r) => r.held || r.sold))) sku ??= await readPath(skuPath(name));
     const showBundle = () => lead.replaceChildren(...bundleSummary(sku, (component) => link(component, range.parameters)));
     if (!h.data.length) {
       incomplete.update(h);
@@ -126,7 +133,9 @@ export function after(name) {
     const searched = h; // A gap outside the narrowed period may hide the start or the end of the sale.
     if (range.isDefault) { // the whole day has some empty hours: without them its steps are finer
       const end = Date.parse(h.data.at(-1).at) + 1000 * h.step_seconds;
-      h = await read(h.data[0].at, new Date(end).toISOString());
+      const until = new Date(end).toISOString();
+      const latest = await read(startOfLatestSale(h, sku?.sale_starts_at), until);
+      h = latest.data.length ? latest : await read(h.data[0].at, until);
     }
     shown = h;
     incomplete.update(combineCoverage([searched, h]));

@@ -107,8 +107,8 @@ const skuOf = (n) => n.target.sku ?? (listedSKUs(n)?.length === 1 ? listedSKUs(n
 // told says in words what a note is about, why it was done if somebody said so, and whether it surely was.
 export const told = (n) => [(done[n.operation]?.(n) ?? [n.operation.replaceAll('_', ' ')])[0], n.detail?.reason || n.detail?.reference].filter(Boolean).join(': ') + allowedNote(n) + outcomeNote(n);
 
-// concernsSales tells whether a note is about more than who may do what.
-export const concernsSales = (n) => !/token$|^demo$/.test(n.operation);
+// concernsSales tells whether a note is about more than who may do what, or a buyer's personal data.
+export const concernsSales = (n) => !/token$|^demo$|^erase_buyer$|^reenter_erasures$/.test(n.operation);
 
 // marks are those of notes that a chart of some SKUs shows. What has most to do with them is first. forSKU says that the
 // server has already chosen the notes.

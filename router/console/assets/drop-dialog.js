@@ -5,19 +5,21 @@ import {dropSteps} from './drop-steps.js';
 import {readGroup} from './limit-group.js';
 import {movementTimeQuestion} from './movement-time.js';
 import {awaitChoice, openingNotice} from './opening.js';
+import {POLICY_LABELS} from './policy-fields.js';
 import {nameOfGroup} from './product-name.js';
 import {askWhetherToWait, nameSKUs} from './restock-review.js';
+import {inputTime} from './sale-end.js';
 import {inSizeOrder} from './size-order.js';
 import {ask, count, el, field, isTracked, json, say, skuPath, units, when} from './ui.js';
 
 /** @typedef {import('./drop-steps.js').SKU} SKU */
 /** @typedef {import('./drop-steps.js').Drop} Drop */
 
-const MAX_SKUS = 100;
+export const MAX_DROP_SKUS = 100;
 const SEND = 'Schedule drop';
 
 function requireFewSKUs(/** @type {number} */ skus) {
-  if (skus > MAX_SKUS) throw new Error(`A drop can have up to ${MAX_SKUS} SKUs, including all SKUs of its limit groups. Use “Set start” instead.`);
+  if (skus > MAX_DROP_SKUS) throw new Error(`A drop can have up to ${MAX_DROP_SKUS} SKUs, including all SKUs of its limit groups. Use “Set start” instead.`);
 }
 
 /**
@@ -86,9 +88,10 @@ function describeDrop(/** @type {SKU[]} */ skus, /** @type {Drop} */ {rules, res
 /**
  * askForNextDrop opens the dialog, and resolves when the drop is scheduled. It throws an AbortError if the user cancels.
  * @param {string[]} names
- * @param {{asksForStock?: boolean}} [options] A caller that has its own restock sets asksForStock to false.
+ * @param {{asksForStock?: boolean, rules?: Partial<Drop['rules']>}} [options] A caller that has its own restock sets asksForStock to false.
+ *   rules has the dialog's initial values.
  */
-export async function askForNextDrop(names, {asksForStock = true} = {}) {
+export async function askForNextDrop(names, {asksForStock = true, rules: initial = {}} = {}) {
   const skus = await readProduct(names);
   const steps = dropSteps(skus);
   const stock = stockFields(asksForStock ? skus : []);
@@ -150,9 +153,10 @@ export async function askForNextDrop(names, {asksForStock = true} = {}) {
       text: `The sale of ${nameSKUs(skus.map(({sku}) => sku))} closes now, and opens again at the start.`,
       fields: [
         paused ? openingNotice(paused) : null,
-        field(`Start (${zone})`, {name: 'start', type: 'datetime-local', required: true}),
-        field('End (optional)', {name: 'end', type: 'datetime-local'}),
-        drawField({seconds: Math.max(...skus.map((sku) => sku.draw_seconds ?? 0))}),
+        el('div.pairs', {},
+          field(`Start (${zone})`, {name: 'start', type: 'datetime-local', required: true, value: inputTime(initial.sale_starts_at)}),
+          field(`${POLICY_LABELS.sale_ends_at} (optional)`, {name: 'end', type: 'datetime-local', value: inputTime(initial.sale_ends_at)}),
+          drawField({seconds: initial.draw_seconds ?? Math.max(...skus.map((sku) => sku.draw_seconds ?? 0))})),
         stock.element,
         arrival.element,
         skus.some((sku) => sku.max_per_buyer) ? option('reset', 'Reset all buyers’ limits', 'Earlier orders stop counting. This can’t be undone.') : null,

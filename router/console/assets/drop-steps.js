@@ -3,8 +3,10 @@
 // one is sent only after the earlier ones have succeeded. A failure therefore puts no unit on sale early.
 import {describeIncluded} from './movement-time.js';
 import {withAllow} from './objections.js';
-import {checkChange, confirmCheck} from './opening.js';
+import {confirmApartFromWaitlist} from './old-waitlist.js';
+import {confirmCheck} from './opening.js';
 import {confirmUnchecked, preorderLimits} from './restock-review.js';
+import {checkSchedule} from './sale-end.js';
 import {readServerTime} from './server-clock.js';
 import {json, newKey, skuPath, when} from './ui.js';
 
@@ -19,9 +21,6 @@ import {json, newKey, skuPath, when} from './ui.js';
 
 // MIN_LEAD_MS is the least time until the start at which a step may begin. A reset after the start would let a buyer exceed the limit.
 const MIN_LEAD_MS = 60_000;
-
-// The dialog has its own option for the waitlists. They are cleared after the sale has closed, so that nobody can join again.
-const OLD_WAITLIST = 'old-waitlist';
 
 async function requireLead(/** @type {Drop} */ {rules}) {
   if (Date.parse(rules.sale_starts_at) - await readServerTime() >= MIN_LEAD_MS) return;
@@ -61,12 +60,8 @@ export function dropSteps(/** @type {SKU[]} */ skus) {
     return key;
   }
 
-  async function confirmSchedule(/** @type {Drop} */ {rules}) {
-    const check = await checkChange({skus: names, rules});
-    const objections = check.objections?.filter(({code}) => code !== OLD_WAITLIST);
-    const allowed = await confirmCheck({...check, objections, old_waitlist: '', emergency: false});
-    return [OLD_WAITLIST, allowed].filter(Boolean).join(',');
-  }
+  // The dialog has its own option for the waitlists. They are cleared after the sale has closed, so that nobody can join again.
+  const confirmSchedule = async (/** @type {Drop} */ {rules}) => confirmApartFromWaitlist(await checkSchedule({skus: names, rules}));
 
   async function confirmRestocks(/** @type {Drop} */ {restocks}) {
     const dryRuns = await Promise.all(restocks.map((body) => json('POST', 'v1/bulk?dry_run=true', {body, headers: {'Idempotency-Key': newKey()}})));

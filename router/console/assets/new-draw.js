@@ -1,35 +1,42 @@
 // @ts-check
-// The dialog before a resume that meets an interrupted draw. It offers a new draw, after which the objection no longer applies.
+// The part of a resume's dialog that offers a new draw instead of an interrupted one. The server's objection then no longer applies.
 import {objectionList, withAllow} from './objections.js';
-import {askOnObjection, awaitChoice, checkChange, openingNotice, warningsOf} from './opening.js';
+import {askOnObjection, checkChange, openingNotice, warningsOf} from './opening.js';
+import {nameSKUs} from './restock-review.js';
+import {checkSchedule, describeNewEnd, saleEndFields} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
-import {compareSizes} from './size-order.js';
-import {ask, el, field, joinWithAnd, json, newKey, text, units, when} from './ui.js';
+import {el, field, json, newKey, units, when} from './ui.js';
 
 /** @typedef {import('./opening.js').Check} Check */
+/** @typedef {import('./sale-end.js').Schedule} Schedule */
 /** @typedef {{refused: number, reasons: {sku: string, detail: string}[], pending_shards?: number[]}} BulkResult */
 
 // Waiting pages need some time to ask for their new turns.
 const DEFAULT_MINUTES_UNTIL_NEW_DRAW = 2;
 const MAX_MINUTES_UNTIL_NEW_DRAW = 24 * 60;
-const MAX_NAMED_SKUS = 100;
+const MAX_READ_SKUS = 100;
 
-const WITH_NEW_DRAW = 'Resume with a new draw';
+export const INTERRUPTED_DRAW = 'interrupted-draw';
 
-const drawObjections = (/** @type {Check} */ {objections = []}) => objections.filter(({code}) => code === 'interrupted-draw');
-
-// canOfferNewDraw reports whether the check of a resume objects to interrupted draws, and lists their SKUs.
-export const canOfferNewDraw = (/** @type {Check} */ check) => drawObjections(check).length > 0 && Boolean(check.interrupted_draws);
+// interruptedDrawsOf returns the SKUs whose interrupted draw keeps a resume from going ahead.
+export const interruptedDrawsOf = (/** @type {Check} */ {objections = [], interrupted_draws: skus = []}) =>
+  (objections.some(({code}) => code === INTERRUPTED_DRAW) ? skus : []);
 
 const minutesAfter = (/** @type {number} */ now, /** @type {number} */ minutes) => new Date(now + 60_000 * minutes).toISOString();
 
-// scheduleNewDraw gives SKUs one new start, and returns it. It throws unless the start is in effect for all of them.
-async function scheduleNewDraw(/** @type {string[]} */ skus, /** @type {number} */ minutes) {
+/**
+ * scheduleNewDraw gives SKUs one new start, and returns it. It throws unless the start is in effect for all of them.
+ * @param {string[]} skus
+ * @param {number} minutes
+ * @param {Schedule} end
+ */
+async function scheduleNewDraw(skus, minutes, end) {
+  await checkSchedule({skus, rules: {sale_starts_at: minutesAfter(serverNow(), minutes), ...end}});
   let start = '';
   /** @type {BulkResult} */
   const result = await askOnObjection(async (allow) => {
     start = minutesAfter(await readServerTime(), minutes); // The time that the user takes for a question does not count.
-    const body = {skus, rules: {sale_starts_at: start}};
+    const body = {skus, rules: {sale_starts_at: start, ...end}};
     return json('POST', withAllow('v1/bulk', allow), {body, headers: {'Idempotency-Key': newKey()}});
   });
   if (result.refused > 0) {
@@ -40,48 +47,51 @@ async function scheduleNewDraw(/** @type {string[]} */ skus, /** @type {number} 
   return start;
 }
 
-// newDrawFields returns the input "minutes", with the server's warnings about a new draw.
-async function newDrawFields(/** @type {string[]} */ skus) {
-  const check = await checkChange({skus, rules: {sale_starts_at: minutesAfter(serverNow(), DEFAULT_MINUTES_UNTIL_NEW_DRAW)}});
-  const warnings = warningsOf({...check, warning: ''}).map((warning) => openingNotice(warning.replace('This change', 'A new draw')));
-  const namesSKUs = skus.length > 1 && skus.length <= MAX_NAMED_SKUS;
-  const delay = {name: 'minutes', type: 'number', required: true, min: 1, max: MAX_MINUTES_UNTIL_NEW_DRAW, value: DEFAULT_MINUTES_UNTIL_NEW_DRAW};
-  return el('fieldset.new-draw', {},
-    ...warnings,
-    namesSKUs ? el('p.note', {}, `The new draw applies to ${joinWithAnd(skus.toSorted(compareSizes))}.`) : null,
-    field('Minutes until the new draw starts', delay, 'Every buyer gets a new turn. Existing reservations are kept.'));
+// readSchedules returns undefined if the SKUs are too many, or cannot be read.
+async function readSchedules(/** @type {string[]} */ skus) {
+  if (skus.length > MAX_READ_SKUS) return undefined;
+  /** @type {{data?: Schedule[]}} */
+  const {data} = await json('POST', 'v1/stock', {body: {skus}}).catch(() => ({}));
+  return data;
 }
 
-/**
- * offerNewDraw asks how to resume, and schedules a new draw unless the user allows the objection.
- * @param {Check} check
- * @returns {Promise<{allow: string, suffix: string}>} suffix is the end of the resume's success message.
- */
-export async function offerNewDraw(check) {
-  const skus = check.interrupted_draws ?? [];
-  const newDraw = await newDrawFields(skus);
+// readWarnings returns the warnings about a new draw. The server's advice to change all sizes together would resume a defective one.
+async function readWarnings(/** @type {string[]} */ skus) {
+  const check = await checkChange({skus, rules: {sale_starts_at: minutesAfter(serverNow(), DEFAULT_MINUTES_UNTIL_NEW_DRAW)}});
+  const divergence = check.divergence && 'The other SKUs of the limit group keep their start, and get no new draw.';
+  return warningsOf({...check, warning: '', divergence});
+}
+
+// newDrawQuestion returns the question for SKUs with an interrupted draw. Its element emits "change" when the answer changes.
+export async function newDrawQuestion(/** @type {string[]} */ skus) {
+  const [warnings, schedules] = await Promise.all([readWarnings(skus), readSchedules(skus)]);
+  const end = saleEndFields(schedules);
+  const delay = field('Minutes until the new draw starts',
+    {name: 'minutes', type: 'number', required: true, min: 1, max: MAX_MINUTES_UNTIL_NEW_DRAW, value: DEFAULT_MINUTES_UNTIL_NEW_DRAW},
+    'Every buyer gets a new turn. Existing reservations are kept.');
+  const fields = el('fieldset.new-draw', {}, ...warnings.map(openingNotice), delay, end.element);
   const objections = objectionList();
-  objections.show(drawObjections(check));
-  return awaitChoice((resolve) => {
-    const dialog = ask({
-      title: `${WITH_NEW_DRAW}?`,
-      fields: [objections.element, newDraw],
-      send: WITH_NEW_DRAW,
-      async done(/** @type {{minutes: string}} */ {minutes}) {
-        const allow = objections.allow();
-        const suffix = allow ? '' : `, with a new draw that starts ${when(await scheduleNewDraw(skus, Number(minutes)))}`;
-        resolve({allow, suffix});
-      },
-    });
-    const button = dialog.querySelector('button.main');
-    objections.element.addEventListener('change', () => {
-      const isAllowed = Boolean(objections.allow());
-      newDraw.disabled = isAllowed;
-      newDraw.hidden = isAllowed;
-      button.classList.toggle('danger', isAllowed);
-      text(button, isAllowed ? 'Resume without a new draw' : WITH_NEW_DRAW);
-    });
-    dialog.querySelector('[name=minutes]').focus();
-    return dialog;
+  objections.show([{
+    code: INTERRUPTED_DRAW,
+    detail: `Turns in the draw of ${nameSKUs(skus)} have passed while sales were closed. Without a new draw, the fastest of those buyers win.`,
+  }]);
+  objections.element.addEventListener('change', () => {
+    fields.disabled = Boolean(objections.allow());
+    fields.hidden = fields.disabled;
   });
+
+  return {
+    skus,
+    /** @type {HTMLElement} */
+    element: el('div.new-draw', {}, objections.element, fields),
+    allow: objections.allow,
+    focus: () => delay.control.focus(),
+
+    // schedule starts the new draw, and returns the end of the resume's success message.
+    async schedule() {
+      const rules = end.rules();
+      const start = await scheduleNewDraw(skus, Number(delay.control.value), rules);
+      return `, with a new draw that starts ${when(start)}. ${describeNewEnd(rules)}`.trim();
+    },
+  };
 }

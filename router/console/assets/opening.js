@@ -57,14 +57,30 @@ export function warningsOf({objections = [], warning, divergence, old_waitlist: 
   ].filter(Boolean);
 }
 
-// questionFor returns the title and the button for the most serious part of a check.
-function questionFor(/** @type {Check} */ {objections, warning, divergence, side_effects: effects, hasFailed}) {
-  if (objections?.length) return {title: 'Apply this change anyway?', send: 'Apply change', danger: true};
-  if (hasFailed) return {title: 'Apply this change without a check?', send: 'Apply without a check', danger: true};
-  if (warning) return {title: 'Admit waiting buyers?', send: 'Admit buyers', danger: true};
-  if (effects?.shared_groups) return {title: 'Share the limit with other SKUs?', send: 'Share the limit', danger: true};
-  if (divergence) return {title: 'Let the SKUs of a limit group differ?', send: 'Change anyway'};
-  return {title: 'Serve the old waitlist first?', send: 'Schedule anyway'};
+/**
+ * confirmRisk asks before a step that may do harm. Its main button cancels.
+ * @param {{title: string, label: string}} question label is that of the button which continues.
+ * @param {string[]} warnings
+ * @returns {Promise<void>}
+ */
+export function confirmRisk({title, label}, warnings) {
+  return awaitChoice((resolve) => ask({
+    title,
+    fields: warnings.map(openingNotice),
+    send: 'Cancel',
+    hasCancel: false,
+    done() {},
+    alternative: {label, choose: resolve},
+  }));
+}
+
+// questionFor returns the title and the button for the most serious warning of a check.
+function questionFor(/** @type {Check} */ {warning, divergence, side_effects: effects, hasFailed}) {
+  if (hasFailed) return {title: 'Apply this change without a check?', label: 'Apply without a check'};
+  if (warning) return {title: 'Admit waiting buyers?', label: 'Admit buyers'};
+  if (effects?.shared_groups) return {title: 'Share the limit with other SKUs?', label: 'Share the limit'};
+  if (divergence) return {title: 'Let the SKUs of a limit group differ?', label: 'Change anyway'};
+  return {title: 'Serve the old waitlist first?', label: 'Schedule anyway'};
 }
 
 /**
@@ -76,11 +92,16 @@ function questionFor(/** @type {Check} */ {objections, warning, divergence, side
 export async function confirmCheck(check) {
   if (check.emergency) return '';
   const warnings = [await describeSharedGroups(check.side_effects?.shared_groups), ...warningsOf(check)].filter(Boolean);
-  if (warnings.length === 0 && !check.objections?.length) return '';
+  if (!check.objections?.length) {
+    if (warnings.length > 0) await confirmRisk(questionFor(check), warnings);
+    return '';
+  }
   const objections = objectionList();
   objections.show(check.objections);
   return await awaitChoice((resolve) => ask({
-    ...questionFor(check),
+    title: 'Apply this change anyway?',
+    send: 'Apply change',
+    danger: true,
     fields: [objections.element, ...warnings.map(openingNotice)],
     done() {
       objections.requireAll();

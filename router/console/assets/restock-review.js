@@ -1,7 +1,7 @@
 // @ts-check
 // The questions before a restock whose dry run has side effects: the units go on sale after a draw, or reopen pre-orders.
 // If the user cancels, the functions here throw an AbortError.
-import {awaitChoice, openingNotice} from './opening.js';
+import {awaitChoice, confirmRisk, openingNotice} from './opening.js';
 import {compareSizes} from './size-order.js';
 import {ask, count, el, joinWithAnd, json, newKey, units} from './ui.js';
 
@@ -20,7 +20,8 @@ export const nameSKUs = (/** @type {string[]} */ skus) =>
  * @returns {Promise<boolean>}
  */
 export function askWhetherToWait(skus) {
-  const warning = `${nameSKUs(skus)} ${skus.length === 1 ? 'was' : 'were'} sold in a draw. The new units would be sold without another draw, so the fastest buyers would get them.`;
+  const warning = `${nameSKUs(skus)} ${skus.length === 1 ? 'was' : 'were'} sold in a draw. ` +
+    'The new units that no waitlist takes would be sold without another draw, so the fastest buyers would get them.';
   return awaitChoice((resolve) => ask({
     title: 'Sell these units now?',
     fields: [openingNotice(warning)],
@@ -32,13 +33,8 @@ export function askWhetherToWait(skus) {
 
 // confirmUnchecked asks before a restock whose dry run could not read every SKU.
 export function confirmUnchecked() {
-  return awaitChoice((resolve) => ask({
-    title: 'Restock without a check?',
-    fields: [openingNotice('Part of the cluster did not respond. The new units may go on sale without a draw, or make room for more pre-orders.')],
-    send: 'Restock anyway',
-    danger: true,
-    done: () => resolve(''),
-  }));
+  return confirmRisk({title: 'Restock without a check?', label: 'Restock anyway'},
+    ['Part of the cluster did not respond. The new units may go on sale without a draw, or make room for more pre-orders.']);
 }
 
 const lowerLimitOf = (/** @type {ReopenedPreorders} */ reopened) => reopened.backorder_limit - reopened.units;
@@ -55,7 +51,7 @@ function askWhetherToLower(reopened) {
   return awaitChoice((resolve) => ask({
     title: 'Lower the pre-order limit?',
     fields: [
-      openingNotice(`This delivery fills pre-orders first. If the limit stays, buyers can pre-order ${units(total)} again.`),
+      openingNotice(`The pre-order limit has already offered ${units(total)} of this delivery for sale. Lower the limit, unless you expect further units.`),
       el('ul', {ariaLabel: 'New pre-order limits'}, ...limits.map((limit) => el('li', {}, limit))),
     ],
     send: 'Lower limit and restock',

@@ -1,7 +1,7 @@
 // The selection on the SKUs page, and the bar with the actions for it.
 //
 // A selection is either a set of named SKUs, which survives a new search, or all results of the current search. An
-// action clears the selection. The SKUs that the action could not change are then selected again, with their reasons.
+// action clears the selection, unless it changes the policy. The SKUs that the action could not change then become the selection, with their reasons.
 import {buttons, single} from './actions.js';
 import {count, el, keyed, skuLink, text, units} from './ui.js';
 import {onWall} from './wall.js';
@@ -11,7 +11,7 @@ const REVIEW_PAGE_SIZE = 100; // The list of selected SKUs grows by this many at
 // skuSelection returns an empty selection. It calls onChange after each change, and the page then calls update.
 // The element fallbackFocus gets the focus if the bar disappears while it has the focus.
 export function skuSelection(onChange, fallbackFocus) {
-  const named = new Map(); // The values are {summary, reason}. A SKU that the page has never loaded has no summary.
+  const named = new Map(); // The values are {summary, reason, isChanged}. A SKU whose state the page does not know has no summary.
   let allResults = null; // {query, total, except}, if all results of a search are selected.
   let selectableResults = null; // {query, total}, if the list has more results than it shows.
 
@@ -36,6 +36,13 @@ export function skuSelection(onChange, fallbackFocus) {
   }
 
   const clear = () => replace([]);
+
+  // finish keeps the selection after a change of the policy, because preparing a sale takes several. Such a change can alter the
+  // results of a filter.
+  function finish({rules}) {
+    if (!rules || allResults?.query.filter) clear();
+    for (const entry of named.values()) entry.isChanged = true;
+  }
 
   function selectAllResults() {
     named.clear();
@@ -104,6 +111,7 @@ export function skuSelection(onChange, fallbackFocus) {
     // update shows the selection. rows are the SKUs in the list, and results is {query, total} if there are more.
     update(rows, results) {
       selectableResults = results;
+      for (const entry of named.values()) if (entry.isChanged) entry.summary = undefined; // Only the list has its new state.
       for (const row of rows.filter(({sku}) => named.has(sku))) named.get(row.sku).summary = row;
       if (size() === 0 && bar.contains(document.activeElement)) fallbackFocus.focus({preventScroll: true});
       bar.hidden = size() === 0;
@@ -113,7 +121,7 @@ export function skuSelection(onChange, fallbackFocus) {
       text(selectAll, `Select all ${count(results?.total ?? 0)}`);
       wallboard.hidden = Boolean(allResults);
       review.update([...named]);
-      actions.update({...target(), onDone: clear});
+      actions.update({...target(), onDone: finish});
     },
   };
 }

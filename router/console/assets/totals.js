@@ -57,7 +57,8 @@ export function totals() {
   }});
   const [groupLink, groupSize] = [el('a'), el('span')];
   const ofGroup = el('p.note.report-group', {hidden: true}, 'Limit group ', groupLink, groupSize);
-  const save = exportButton('sales', 'v1/sales', range.times);
+  let shownGroup = '';
+  const save = exportButton('sales', 'v1/sales', () => ({...range.times(), limit_group: shownGroup}));
   const [lead, period] = [el('p.lead', {role: 'status'}, 'Loading…'), el('p.note')];
   const [rows, foot] = [el('tbody'), el('tr')];
   const sorting = sortableColumns(COLUMNS, COLUMNS[3], () => show(true));
@@ -88,6 +89,7 @@ export function totals() {
       const group = await findGroup(read, wanted);
       if (wanted !== search.value.trim()) return;
       all = matchingRows(report.data, wanted, group);
+      shownGroup = group?.name ?? '';
       ofGroup.hidden = !group;
       groupLink.href = groupSaleLink(wanted);
       text(groupLink, wanted);
@@ -98,7 +100,7 @@ export function totals() {
     }
     const nothing = `No reservation requests ${wanted ? `for “${wanted}” ` : ''}${isIncomplete(report) ? 'are on record for' : 'in'} this period.`;
     text(lead, all.length ? inShort(all) : nothing);
-    text(save, wanted ? 'Export all' : 'Export');
+    text(save, wanted && !shownGroup ? 'Export all' : 'Export');
     foot.hidden = false;
     show(sort);
   };

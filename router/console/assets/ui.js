@@ -292,6 +292,7 @@ export function ask({title, text: why, fields = [], send, danger = false, done, 
   const form = el('form', {onsubmit(event) {
     event.preventDefault();
     attempt(button, async () => {
+      text(wrong, '');
       await done(Object.fromEntries(new FormData(form)));
       dialog.close();
     }, (message) => {
