@@ -85,12 +85,39 @@ func (im *Import) planShipment(s *step) *api.ShipSKURequest {
 	return &api.ShipSKURequest{SoldBefore: cutoff, HappenedAt: countedAt}
 }
 
+// checkOrdersBeforeCounts rejects the first counts that need the parameter shipped. A count that precedes all orders of its SKU
+// needs none.
+func (im *Import) checkOrdersBeforeCounts(ctx context.Context) error {
+	if im.ShipmentCutoff != 0 {
+		return nil
+	}
+	soldUntilCount, err := im.readSoldUnits(ctx, im.Router.PreviewShipments, func(_ *stockfile.Row, s *step) api.Time {
+		if s.count == nil || s.current.levels.Committed == 0 || s.clusterShipsOrders() {
+			return 0
+		}
+		return s.count.CountedAt + 1
+	})
+	for i, units := range soldUntilCount {
+		switch s := &im.steps[i]; {
+		case units == 0:
+			s.hasOnlyLaterOrders = true
+		case s.current.isFirstCount():
+			s.err = router.NoShipmentsReported(s.count.SKU)
+		}
+	}
+	return err
+}
+
 // previewShipments sets the units that each count of a SKU with committed units marks as shipped. The planner adds the
 // stock that it leaves.
 func (im *Import) previewShipments(shippedByRow map[int]int64) {
 	for i := range im.steps {
 		s := &im.steps[i]
 		if s.err != nil || s.count == nil || s.current.levels.Committed == 0 {
+			continue
+		}
+		if s.hasOnlyLaterOrders {
+			s.shipment = nil
 			continue
 		}
 		stock := &api.StockAfterShipment{Shipped: min(shippedByRow[i], s.current.levels.Committed)}

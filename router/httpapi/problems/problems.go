@@ -166,7 +166,7 @@ var nonRejectionDefinitions = []definition{
 	{Explanation: api.Explanation{
 		Code: ShipmentsNeverReported, Status: http.StatusConflict,
 		Title: "Shipment status unknown",
-		What:  "The SKU has confirmed sales, but no shipment was ever reported for it. Stockade cannot determine whether the inventory count includes the sold units.",
+		What:  "The SKU has confirmed sales from before the count, but no shipment was ever reported for it. Stockade cannot determine whether the inventory count includes the sold units.",
 		Do:    "Call POST /v1/skus/SKU/ship on the admin port. Set sold_before and happened_at to the time up to which all orders had left when you counted. If none had left, use a time before the first sale. Then retry the count with counted_at. In an import, set the shipped parameter instead.",
 	}},
 	{Explanation: api.Explanation{
