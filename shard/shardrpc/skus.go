@@ -6,7 +6,10 @@ import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
@@ -63,7 +66,7 @@ type ListSKUsResponse struct {
 }
 
 // SKUFlag is a property by which SKUs can be filtered. Flags can be combined into a bit set.
-type SKUFlag uint8
+type SKUFlag uint16
 
 // These are the flags of a SKU. SKUFilter.Matches depends on their order.
 const (
@@ -78,6 +81,8 @@ const (
 	FlagUnfinishedDraw
 	// FlagShortfall means that the SKU has a shortfall.
 	FlagShortfall
+	// FlagTracked means that the SKU is not untracked. It needs format.TrackedFilter.
+	FlagTracked
 )
 
 // SKUFilter selects SKUs. The zero value matches all SKUs.
@@ -100,7 +105,7 @@ func (f *SKUFilter) Matches(sku allocator.SKU, p *allocator.Policy, lowStock, ha
 	var has SKUFlag
 	flags := [...]bool{
 		p.Paused, false, p.SaleStarts > f.Now, p.SaleEnds != 0, p.MaxPerBuyer|p.MaxPerReservation != 0, lowStock,
-		p.DrawLength != 0 && p.OpensForAll() > f.Now, hasShortfall && !p.Untracked,
+		p.DrawLength != 0 && p.OpensForAll() > f.Now, hasShortfall && !p.Untracked, !p.Untracked,
 	}
 	for i, isSet := range flags {
 		if isSet {
@@ -139,17 +144,31 @@ func IsQuota(sku, prefix string) bool {
 }
 
 // containsFold reports whether text contains word, ignoring case. The word must be in lower case and not empty.
-// ASCII text, the common case, is searched without an allocation.
+// A word in ASCII also matches letters with accents. ASCII text, the common case, is searched without an allocation.
 func containsFold(text, word string) bool {
 	for i := range len(text) {
 		if text[i] >= utf8.RuneSelf {
-			return strings.Contains(strings.ToLower(text), word)
+			lower := strings.ToLower(text)
+			return strings.Contains(lower, word) || isASCII(word) && strings.Contains(withoutAccents(lower), word)
 		}
 		if text[i]|0x20 == word[0]|0x20 && len(text)-i >= len(word) && strings.EqualFold(text[i:i+len(word)], word) {
 			return true
 		}
 	}
 	return false
+}
+
+func isASCII(text string) bool {
+	return !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf })
+}
+
+func withoutAccents(text string) string {
+	return strings.Map(func(r rune) rune {
+		if unicode.Is(unicode.Mn, r) {
+			return -1
+		}
+		return r
+	}, norm.NFD.String(text))
 }
 
 // Evaluate computes the response to the request from a view of the ledger.

@@ -16,6 +16,7 @@ var flagsByFilterName = map[string]shardrpc.SKUFlag{
 	"limited":   shardrpc.FlagHasPurchaseLimit,
 	"low":       shardrpc.FlagLowStock,
 	"shortfall": shardrpc.FlagShortfall,
+	"tracked":   shardrpc.FlagTracked,
 }
 
 func isFilter(text string) bool {

@@ -24,7 +24,7 @@ import (
 func addSKUSelectionFlags(cmd *cobra.Command) func() map[string]string {
 	prefix := cmd.Flags().String("prefix", "", "select SKUs that start with `TEXT`")
 	search := cmd.Flags().String("search", "", "select SKUs whose SKU or product name contains all of these `WORDS`, ignoring case")
-	filter := cmd.Flags().String("filter", "", "select SKUs that match all of these comma-separated `FILTERS`: paused, sold_out, low (the stock is at or below the low-stock threshold), shortfall (units for reservations, orders or safety stock are missing), opens (the sale opens later), ends (the sale has an end time), limited (has a per-buyer or per-reservation limit); add the prefix not_ to negate a filter")
+	filter := cmd.Flags().String("filter", "", "select SKUs that match all of these comma-separated `FILTERS`: paused, sold_out, low (the stock is at or below the low-stock threshold), shortfall (units for reservations, orders or safety stock are missing), opens (the sale opens later), ends (the sale has an end time), limited (has a per-buyer or per-reservation limit), tracked; add the prefix not_ to negate a filter")
 	return func() map[string]string {
 		return map[string]string{"prefix": *prefix, "search": *search, "filter": *filter}
 	}
