@@ -17,11 +17,11 @@ type BulkRequest struct {
 	// Prefix selects the SKUs whose names start with this prefix.
 	Prefix string `json:"prefix,omitempty"`
 	// Search selects the SKUs that match all of these space-separated words, ignoring case. Each word must occur
-	// in the SKU name or in the product name (see [NameIn]).
+	// in the SKU name or in the product name (see [NameIn]). A word in ASCII also matches letters with accents.
 	Search string `json:"search,omitempty"`
 	// Filter selects the SKUs that meet all of these comma-separated conditions: "paused", "sold_out", "low"
-	// (see [SKUSummary.LowStock]), "shortfall", "opens" (the sale opens in the future), "ends" (the sale has an end time)
-	// and "limited" (the SKU has a per-buyer or per-reservation limit). The prefix "not_" negates a condition.
+	// (see [SKUSummary.LowStock]), "shortfall", "opens" (the sale opens in the future), "ends" (the sale has an end time),
+	// "limited" (the SKU has a per-buyer or per-reservation limit) and "tracked". The prefix "not_" negates a condition.
 	Filter string `json:"filter,omitempty"`
 	// All selects all SKUs.
 	All bool `json:"all,omitzero"`
@@ -121,11 +121,13 @@ type BulkResult struct {
 	Rejected []BulkRejection `json:"rejected,omitempty"`
 	// Deleted is the number of SKUs in Changed that the undo of an import deleted, because the import had created them.
 	Deleted int `json:"deleted,omitzero"`
+	// Paused is the number of SKUs in Changed that an undo would pause. It is set only in the dry run of an undo.
+	Paused int `json:"paused,omitzero"`
 	// PartlyReverted is the number of SKUs in Refused that an undo would still change, for example by pausing them. It is
 	// set only in the dry run of an undo.
 	PartlyReverted int `json:"partly_reverted,omitzero"`
 	// Shortfall is the number of reserved or sold units that are missing because a negative Delta or an undo has removed
-	// them. A dry run predicts the number.
+	// them. It excludes the units that the safety stock covers. A dry run predicts the number.
 	Shortfall int64 `json:"shortfall,omitzero"`
 	// ReadyPreorderSKUs lists up to 100 SKUs that are left with such a shortfall, and that have ready pre-orders. Those
 	// pre-orders stay ready, although their units may be missing. List them with preorders=ready. If the pre-orders
@@ -186,6 +188,12 @@ type BulkRejection struct {
 	Code string `json:"code"`
 	// Detail says why the SKU was rejected, and what you can do about it.
 	Detail string `json:"detail"`
+	// NeedsPause reports that the deletion would not be rejected if the selected SKUs with this mark were paused first. It is set
+	// only in the dry run of a deletion.
+	NeedsPause bool `json:"needs_pause,omitzero"`
+	// UnshippedUnits is the number of sold units that must be marked as shipped before the SKU can be deleted. It is set only in
+	// the dry run of a deletion.
+	UnshippedUnits int64 `json:"unshipped_units,omitzero"`
 }
 
 // GoesOnSale describes the units that buyers cannot reserve now, but can reserve immediately after an undo.

@@ -88,7 +88,9 @@ func (a deleteAction) plan(ctx context.Context, t *skuTask) error {
 }
 
 func (a deleteAction) apply(ctx context.Context, t *skuTask) error {
-	err := a.deleteIf(ctx, t.sku, func(stock *router.Stock, _ string) error {
+	sku := &plan.State{SKU: t.sku, Stock: new(plan.Stock)}
+	err := a.deleteIf(ctx, t.sku, func(stock *router.Stock, bundle string) error {
+		sku.Stock, sku.ContainingBundle = stock.PlannedStock(), bundle
 		if stock.Anchor.Policy.Incarnation != t.step.Incarnation {
 			return errSKUNotFound
 		}
@@ -98,7 +100,7 @@ func (a deleteAction) apply(ctx context.Context, t *skuTask) error {
 	case err == nil, hasCode(err, allocator.CodeSKUNotFound): // Another attempt may have deleted the SKU.
 		t.step.State = stepChanged
 	case isRejection(err):
-		t.reject(notDeletableError(t.sku, err))
+		t.reject(explainObstacles(sku, err))
 	default:
 		return err
 	}

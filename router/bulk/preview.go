@@ -28,6 +28,8 @@ type Preview struct {
 	now       api.Time
 	selection []string // It is sorted.
 	isCheck   bool     // A selection of one name that does not exist is planned as the PUT that creates the SKU.
+	// bundleAfterPause has, for the SKUs of a round, a containing bundle that would stay even if the selection were paused first.
+	bundleAfterPause map[string]string
 
 	summary     plan.Summary
 	shipments   *api.ShipmentReport
@@ -40,8 +42,8 @@ type Preview struct {
 
 // rejectedSKU is a SKU that the change is going to reject.
 type rejectedSKU struct {
-	name string
-	err  error
+	api.BulkRejection // It lacks the code and the detail.
+	err               error
 }
 
 // Plan plans the change of the selected SKUs. It returns an error if the rules are invalid, or if the planner requires a state that
@@ -199,6 +201,12 @@ func (p *Preview) readContainingBundles(ctx context.Context, skus []string, stat
 	for sku, state := range states {
 		state.ContainingBundle = bundleByComponent[sku]
 	}
+	for name, bundle := range selected {
+		if isDeletableAfterPause(bundle, p.now) {
+			delete(bundles, name)
+		}
+	}
+	p.bundleAfterPause = bundles.ByComponent()
 	return err
 }
 
@@ -241,14 +249,13 @@ func (p *Preview) add(planned *plan.Plan) {
 	sku := planned.Change.SKU
 	switch {
 	case planned.Rejection != nil && p.change.Delete:
-		p.reject(sku, notDeletableError(sku, router.PlanError(planned)))
+		if needsPause := p.rejectDeletion(planned); !needsPause {
+			return // The SKU stays even if the user pauses the selection first, so the summary omits its sold units.
+		}
 	case planned.Rejection != nil:
 		p.reject(sku, router.PlanError(planned))
 	case p.change.Shipment != nil && p.NamesSKUs:
 		p.reject(sku, checkShipmentOfNamedSKU(sku, planned.Before.Settings.Components, p.selection))
-	}
-	if p.change.Delete && planned.Before.ContainingBundle != "" && p.isUnselected(planned.Before.ContainingBundle) {
-		return // The SKU stays even if the user pauses the selection first, so the summary omits its sold units.
 	}
 	p.summary.Add(planned)
 	p.isEmergency = p.isEmergency && (planned.IsEmergency || planned.Rejection != nil)
@@ -259,15 +266,31 @@ func (p *Preview) add(planned *plan.Plan) {
 		p.shipments = plan.WithShipment(p.shipments, planned.StockAfterShipment())
 	}
 	if p.IsDryRun && p.Action.mayCauseShortfall() {
-		p.short.set(sku, planned.After.Shortfall()-planned.Before.Shortfall())
+		p.short.set(sku, planned.After.BuyersShortfall()-planned.Before.BuyersShortfall())
 	}
 }
 
 // reject records the error of a SKU for a dry run, unless the error is nil. The change itself finds its rejections in its rounds.
 func (p *Preview) reject(sku string, err error) {
 	if err != nil && p.IsDryRun {
-		p.rejected = append(p.rejected, rejectedSKU{sku, err})
+		p.rejected = append(p.rejected, rejectedSKU{api.BulkRejection{SKU: sku}, err})
 	}
+}
+
+// rejectDeletion is reject for a SKU that a deletion leaves. It reports whether a pause of the selection would be enough.
+func (p *Preview) rejectDeletion(planned *plan.Plan) (needsPause bool) {
+	if !p.IsDryRun {
+		return false
+	}
+	sku := *planned.Before
+	sku.ContainingBundle = p.bundleAfterPause[sku.SKU]
+	rejection := api.BulkRejection{
+		SKU:            sku.SKU,
+		NeedsPause:     isDeletableAfterPause(&sku, p.now),
+		UnshippedUnits: sku.Stock.ProtectedSoldUnits(),
+	}
+	p.rejected = append(p.rejected, rejectedSKU{rejection, explainObstacles(planned.Before, router.PlanError(planned))})
+	return rejection.NeedsPause
 }
 
 // Report adds the findings to the result. The change itself reports its shortfalls when it has caused them.
@@ -275,7 +298,7 @@ func (p *Preview) Report(ctx context.Context, progress *Progress) {
 	p.summary.AddTo(&progress.Result)
 	progress.Result.Shipments = p.shipments
 	for _, sku := range p.rejected {
-		progress.addError(sku.name, sku.err)
+		progress.addErrorWith(sku.BulkRejection, sku.err)
 	}
 	p.short.report(ctx, p.Router, progress)
 	if p.readErr != nil && p.IsDryRun {

@@ -81,26 +81,32 @@ func (p *Progress) addReplayed(sku string, before, after api.MergePatch) {
 
 // addError counts a SKU that failed with an error.
 func (p *Progress) addError(sku string, err error) {
-	why := reasonFor(sku, err)
+	p.addErrorWith(api.BulkRejection{SKU: sku}, err)
+}
+
+// addErrorWith is addError for a rejection that lacks only the code and the detail.
+func (p *Progress) addErrorWith(rejection api.BulkRejection, err error) {
+	why := reasonFor(rejection.SKU, err)
 	if why.retryable {
 		p.Result.Retryable++
 	}
 	if why.code == problems.UnknownOutcome {
-		p.OnUnknownOutcome(sku)
+		p.OnUnknownOutcome(rejection.SKU)
 	}
-	p.addRejected(sku, why.code, why.detail)
+	rejection.Code, rejection.Detail = why.code, why.detail
+	p.addRejected(rejection)
 }
 
 // addRejected counts a rejected SKU.
-func (p *Progress) addRejected(sku, code, detail string) {
+func (p *Progress) addRejected(r api.BulkRejection) {
 	p.Result.Refused++
 	if p.ListsRejected && len(p.rejected) < maxListedRejections {
-		p.rejected = append(p.rejected, api.BulkRejection{SKU: sku, Code: code, Detail: detail})
+		p.rejected = append(p.rejected, r)
 	}
-	i := slices.IndexFunc(p.Result.Reasons, func(reason api.BulkReason) bool { return reason.Code == code })
+	i := slices.IndexFunc(p.Result.Reasons, func(reason api.BulkReason) bool { return reason.Code == r.Code })
 	if i < 0 {
 		i = len(p.Result.Reasons)
-		p.Result.Reasons = append(p.Result.Reasons, api.BulkReason{Code: code, SKU: sku, Detail: detail})
+		p.Result.Reasons = append(p.Result.Reasons, api.BulkReason{Code: r.Code, SKU: r.SKU, Detail: r.Detail})
 	}
 	p.Result.Reasons[i].Count++
 }

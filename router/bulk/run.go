@@ -244,7 +244,7 @@ func (j *job) reportApplied(t *skuTask, progress *Progress) {
 	progress.addPendingShards(t.shardAcks)
 	switch s := &j.steps[t.index]; {
 	case s.State == stepRejected:
-		progress.addRejected(t.sku, s.Code, s.Detail)
+		progress.addRejected(api.BulkRejection{SKU: t.sku, Code: s.Code, Detail: s.Detail})
 	case s.State == stepUnchanged:
 		progress.addDone(t.sku, false)
 	case !s.isUnfinished() && j.ownChanges[t.index]:

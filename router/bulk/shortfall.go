@@ -25,14 +25,15 @@ func (s shortfalls) set(sku string, units int64) {
 	}
 }
 
-// reportRemaining adds what is left of the shortfalls to the result. A restock, a canceled reservation or a lower safety
-// stock may have covered a shortfall since the change or the undo caused it. happenedAt is the time of a dated loss,
+// reportRemaining adds what is left of the shortfalls to the result. The safety stock covers a shortfall first, and a
+// restock or a canceled reservation may have covered more since the change or the undo. happenedAt is the time of a dated loss,
 // or zero. A loss that a count has already included causes no shortfall.
 func (s shortfalls) reportRemaining(ctx context.Context, r *router.Router, happenedAt api.Time, progress *Progress) {
 	remaining := make(shortfalls)
 	err := r.ForEachStock(ctx, slices.Collect(maps.Keys(s)), func(stock *router.Stock) {
 		if !r.AnchorState(stock.Anchor).Includes(happenedAt, false) {
-			remaining.set(string(stock.Anchor.SKU), min(s[stock.Anchor.SKU], stock.TotalLevels().Short))
+			levels := stock.TotalLevels()
+			remaining.set(string(stock.Anchor.SKU), min(s[stock.Anchor.SKU], levels.Short-levels.SafetyStock))
 		}
 	})
 	if err != nil { // The result then overstates the shortfall at worst.

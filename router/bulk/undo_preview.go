@@ -44,8 +44,8 @@ func (u *reversal) isPartial(stepErr error) bool {
 
 // shortfall returns the units that are missing after the undo, because it removes them or has already removed them.
 func (u *reversal) shortfall(p *plan.Plan) int64 {
-	stillMissing := min(u.earlierShortfall, p.Before.Shortfall())
-	return min(stillMissing-u.change.RevertedUnits, p.After.Shortfall())
+	stillMissing := min(u.earlierShortfall, p.Before.BuyersShortfall())
+	return min(stillMissing-u.change.RevertedUnits, p.After.BuyersShortfall())
 }
 
 // undoPreview adds up the plans for the SKUs of an undo.
@@ -102,6 +102,9 @@ func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i
 			}
 			if planned.After != nil {
 				short.set(sku, u.shortfall(planned))
+			}
+			if err == nil && planned.After != nil && planned.After.Paused && !planned.Before.Paused {
+				p.progress.Result.Paused++
 			}
 		}
 		if err != nil {

@@ -183,6 +183,9 @@ func TestDryRunPredictsEveryRejection(t *testing.T) {
 			for _, r := range rejected {
 				codes = append(codes, r.SKU+" "+r.Code)
 			}
+			for i := range predicted {
+				predicted[i].NeedsPause = false // Only a dry run has this field.
+			}
 			if !slices.Equal(predicted, rejected) || strings.Join(codes, ", ") != want {
 				t.Errorf("the dry run of %s rejects %v, and the change %v, want %s in both", action, predicted, rejected, want)
 			}

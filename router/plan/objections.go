@@ -80,7 +80,7 @@ func (p *Plan) objectToOldWaitlist() {
 func (p *Plan) objectToDiscardedUnits() {
 	if units := p.DiscardedUnits; units > 0 {
 		p.Object(api.ObjectionSoldUnits, "SKU %s has %s that %s not marked as shipped. The deletion would discard that "+
-			"record, so a new SKU could sell the same units again. Report the shipments first.",
+			"record, so a new SKU could sell the same units again. Mark those orders as shipped first.",
 			p.Change.SKU, wording.Count(units, "sold unit"), wording.ByCount(units, "is", "are"))
 	}
 }

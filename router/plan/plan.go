@@ -247,10 +247,8 @@ func (p *Plan) delete() {
 		p.NeedsStock = true
 		return
 	}
-	held := stock.Reserved
-	if stock.protectsSoldUnits() {
-		held += stock.Committed
-	} else if p.After.HasOwnStock() {
+	held := stock.Reserved + stock.ProtectedSoldUnits()
+	if !stock.protectsSoldUnits() && p.After.HasOwnStock() {
 		p.DiscardedUnits = stock.Committed
 	}
 	switch {

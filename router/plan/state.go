@@ -51,6 +51,14 @@ func (s *Stock) freeUnits() int64 { return s.OnHand - s.Reserved - s.Committed -
 // reports no shipments has committed units that left long ago.
 func (s *Stock) protectsSoldUnits() bool { return s.HasShipments || s.Backordered > 0 }
 
+// ProtectedSoldUnits returns the committed units that prevent a deletion.
+func (s *Stock) ProtectedSoldUnits() int64 {
+	if s.protectsSoldUnits() {
+		return s.Committed
+	}
+	return 0
+}
+
 // IsBundle reports whether the SKU has components.
 func (s *State) IsBundle() bool { return len(s.Settings.Components) > 0 }
 
@@ -64,6 +72,14 @@ func (s *State) Shortfall() int64 {
 		return 0
 	}
 	return max(0, -s.Stock.freeUnits()-s.Stock.Backordered)
+}
+
+// BuyersShortfall returns the part of the shortfall that the safety stock does not cover, and that buyers may therefore lack.
+func (s *State) BuyersShortfall() int64 {
+	if s.Stock == nil {
+		return 0
+	}
+	return max(0, s.Shortfall()-s.Stock.SafetyStock)
 }
 
 // ReservableUnits returns the SKU's own units that buyers can reserve while its sale is open, including backorders. It returns

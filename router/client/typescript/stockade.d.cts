@@ -244,6 +244,16 @@ export interface BulkRejection {
   code: ProblemCode
   /** Why the SKU was rejected, and what you can do about it. */
   detail: string
+  /**
+   * `true` if the deletion would not be rejected after a pause of the SKUs with this mark. Present only in the dry run
+   * of a `delete`.
+   */
+  needs_pause?: boolean
+  /**
+   * The number of sold units that must be marked as shipped before the SKU can be deleted. Present only in the dry run
+   * of a `delete`, if there are any.
+   */
+  unshipped_units?: number
 }
 
 /** The result or progress of a bulk change or an undo. */
@@ -280,13 +290,17 @@ export interface BulkResult {
    */
   deleted?: number
   /**
+   * The number of SKUs in `changed` that an undo would pause. Present only in the dry run of an undo, if there are any.
+   */
+  paused?: number
+  /**
    * The number of SKUs in `refused` that an undo would still change, for example by pausing them. Present only in the
    * dry run of an undo, if there are any.
    */
   partly_reverted?: number
   /**
-   * The number of reserved or sold units that are missing because a negative `delta` or an undo has removed them. A dry
-   * run predicts the number. Absent if there are none.
+   * The number of reserved or sold units that are missing because a negative `delta` or an undo has removed them. It
+   * excludes the units that the safety stock covers. A dry run predicts the number. Absent if there are none.
    */
   shortfall?: number
   /**
@@ -2091,14 +2105,15 @@ export interface ListSkusRequest {
   top?: 'rate' | undefined
   /**
    * Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a substring of the SKU
-   * name or of the product name (`name` in the SKU's `metadata`).
+   * name or of the product name (`name` in the SKU's `metadata`). A word in ASCII also matches letters with accents, so
+   * `cafe` finds `Café`.
    */
   search?: string | undefined
   /**
    * Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`, `sold_out`, `low` (the
    * SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short` is above 0), `opens` (the sale opens
-   * in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or per-reservation limit).
-   * Prefix a condition with `not_` to negate it.
+   * in the future), `ends` (the sale has an end time), `limited` (the SKU has a per-buyer or per-reservation limit) and
+   * `tracked` (`tracked` is not `false`). Prefix a condition with `not_` to negate it.
    */
   filter?: string | undefined
   /** The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC. */
@@ -2535,14 +2550,15 @@ export interface ChangeSkusRequest {
   prefix?: string | undefined
   /**
    * Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a substring of the SKU
-   * name or of the product name (`name` in the SKU's `metadata`).
+   * name or of the product name (`name` in the SKU's `metadata`). A word in ASCII also matches letters with accents, so
+   * `cafe` finds `Café`.
    */
   search?: string | undefined
   /**
    * Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`, `sold_out`, `low` (the
    * SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short` is above 0), `opens` (the sale opens
-   * in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or per-reservation limit).
-   * Prefix a condition with `not_` to negate it.
+   * in the future), `ends` (the sale has an end time), `limited` (the SKU has a per-buyer or per-reservation limit) and
+   * `tracked` (`tracked` is not `false`). Prefix a condition with `not_` to negate it.
    */
   filter?: string | undefined
   /** Set to `true` to select all SKUs. */

@@ -27,8 +27,8 @@ namespace Stockade;
  * @phpstan-type Borrowed array{from: string, quantity: int, back_at: string}
  * @phpstan-type Bucket array{shard: int, available: int, reserved: int, committed: int}
  * @phpstan-type BulkReason array{code: ProblemCode, sku: string, detail: string, count: int}
- * @phpstan-type BulkRejection array{sku: string, code: ProblemCode, detail: string}
- * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, partly_reverted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, shipments?: ShipmentReport, included_in_count?: int, warning?: string, objections?: list<Objection>, unchecked?: bool, divergence?: string, side_effects?: SideEffects, old_waitlist?: string, waitlist_entries?: int, pending_shards?: list<int>, last_count?: LastCount, unshipped_units?: int}
+ * @phpstan-type BulkRejection array{sku: string, code: ProblemCode, detail: string, needs_pause?: bool, unshipped_units?: int}
+ * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, paused?: int, partly_reverted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, shipments?: ShipmentReport, included_in_count?: int, warning?: string, objections?: list<Objection>, unchecked?: bool, divergence?: string, side_effects?: SideEffects, old_waitlist?: string, waitlist_entries?: int, pending_shards?: list<int>, last_count?: LastCount, unshipped_units?: int}
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
  * @phpstan-type ClearedWaitlist array{sku: string, canceled: int, effective_at?: string, pending_shards?: list<int>, warning?: string}
@@ -1049,11 +1049,13 @@ class Stockade extends Client
      * @param 'rate'|null $top Set to `rate` to list the SKUs with the highest current demand, busiest first. The result
      *     is a single page, and each SKU has a `rate`. Cannot be combined with `search` or `filter`.
      * @param string|null $search Selects SKUs that match all of these space-separated words, ignoring case. Each word
-     *     must be a substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
+     *     must be a substring of the SKU name or of the product name (`name` in the SKU's `metadata`). A word in ASCII
+     *     also matches letters with accents, so `cafe` finds `Café`.
      * @param string|null $filter Selects SKUs that meet all of these comma-separated conditions. The conditions are
      *     `paused`, `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short`
-     *     is above 0), `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the SKU
-     *     has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
+     *     is above 0), `opens` (the sale opens in the future), `ends` (the sale has an end time), `limited` (the SKU
+     *     has a per-buyer or per-reservation limit) and `tracked` (`tracked` is not `false`). Prefix a condition with
+     *     `not_` to negate it.
      * @param string|null $time_zone The IANA time zone of the times in an export, such as `Europe/Berlin`. The default
      *     is UTC.
      * @return SKUPage
@@ -1694,11 +1696,13 @@ class Stockade extends Client
      * @param list<string>|null $skus Selects SKUs by name, up to 100,000.
      * @param string|null $prefix Selects SKUs whose names start with this prefix.
      * @param string|null $search Selects SKUs that match all of these space-separated words, ignoring case. Each word
-     *     must be a substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
+     *     must be a substring of the SKU name or of the product name (`name` in the SKU's `metadata`). A word in ASCII
+     *     also matches letters with accents, so `cafe` finds `Café`.
      * @param string|null $filter Selects SKUs that meet all of these comma-separated conditions. The conditions are
      *     `paused`, `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short`
-     *     is above 0), `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the SKU
-     *     has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
+     *     is above 0), `opens` (the sale opens in the future), `ends` (the sale has an end time), `limited` (the SKU
+     *     has a per-buyer or per-reservation limit) and `tracked` (`tracked` is not `false`). Prefix a condition with
+     *     `not_` to negate it.
      * @param bool|null $all Set to `true` to select all SKUs.
      * @param list<string>|null $without SKUs to exclude from the selection.
      * @param int|null $expect The number of SKUs that you expect to be selected. If the actual number differs, the
