@@ -100,7 +100,7 @@ func (b *browser) checkShipmentDialog() {
 	b.checkViewModes("mark-as-shipped")
 	b.expectStock("jug", "10 4 6")
 	b.clickButton("Mark as shipped")
-	b.waitForMessage("2 SKUs marked as shipped: units sold before")
+	b.waitForMessage("Marked 5 units as shipped: units sold before")
 	b.expectStock("jug", "9 3 6")
 }
 

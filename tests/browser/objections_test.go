@@ -106,7 +106,7 @@ func (b *browser) checkTwoObjections() {
 	b.expectSKU("paddle-m", `sku.limit_group === 'Paddle' && sku.sale_starts_at.startsWith('2020')`)
 }
 
-// checkChangedSoldUnits allows the deletion of one SKU's sold units. "Pause first" then adds those of another SKU.
+// checkChangedSoldUnits allows the deletion of one SKU's sold units. Stopping the sale then adds those of another SKU.
 func (b *browser) checkChangedSoldUnits() {
 	for _, sku := range []string{"flask-1", "flask-2"} {
 		b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, `{"on_hand":10}`, nil)

@@ -80,6 +80,7 @@ func (b *browser) checkDelete() {
 	b.visit("/#/skus?search=cap-", skuListReady)
 	b.selectShownSKUs()
 	b.chooseFromMenu(".chosen", "Delete")
+	b.waitForText("SKU cap-3 has 1 reserved unit.")
 	b.screenshotViewport("light-delete")
 	b.clickButton("Delete 3 SKUs")
 	b.waitForRejected("cap-1", "cap-3")
@@ -88,6 +89,7 @@ func (b *browser) checkDelete() {
 	b.clickButton("Delete 2 SKUs")
 	b.waitForRejected("cap-3")
 	b.waitForSKUCount("search=cap-", 1)
+	b.expectSKU("cap-3", `sku.paused === false`)
 }
 
 // checkSKUChanges checks that the last of the 300 SKUs of checkChangesBeforeSale lists the bulk changes, although the

@@ -71,7 +71,7 @@ func (b *browser) checkShipmentCutoff() {
 	b.waitForSecondAfter("lamp", b.shardTime("lamp"))
 	late := b.mustBuy(lamp)
 	b.clickButton("Mark as shipped")
-	b.waitForMessage("lamp marked as shipped: units sold up to")
+	b.waitForMessage("as shipped: units sold up to")
 	b.expectOrderBadge(packed, "Shipped")
 	b.expectOrderBadge(late, "Unshipped")
 }

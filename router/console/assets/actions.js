@@ -90,11 +90,11 @@ const RETRY_UNDO = 'Retry undo';
 export function undo(id, description, done = 'reverted') {
   const retry = () => undo(id, description, done);
   const announce = (isComplete) => dispatchEvent(new CustomEvent('undone', {detail: {id, isComplete}}));
-  const apply = (allow) => begin('v1/bulk/undo', {id}, null, {
+  const apply = (allow, outcome = done) => begin('v1/bulk/undo', {id}, null, {
     onDone(result) {
       announce(!result.retryable);
       // The undo may have paused a rejected SKU, or removed its units.
-      tell(result, done, {missed: 'fully reverted', retryUndo: result.retryable ? retry : null, wasWarned: true});
+      tell(result, outcome, {missed: 'fully reverted', retryUndo: result.retryable ? retry : null, wasWarned: true});
     },
     onInterrupted() {
       announce(false);
@@ -382,9 +382,21 @@ function askForTime({key, verb, without}, target, current) {
   });
 }
 
-const shipped = (target) => askWhatShipped(target, (act, done) => change(target, act, done));
+// applyToEnd applies a bulk change, and returns its result without announcing it. It throws if the response ends early.
+const applyToEnd = (/** @type {object} */ body, allow = '') => new Promise((resolve, reject) => {
+  begin('v1/bulk', body, null, {onDone: resolve, onInterrupted: () => reject(new Error(LOST))}, allow).catch(reject);
+});
 
-const remove = (target) => askToDelete(target, (allow) => sendChange(target, {delete: true}, 'deleted', {allow}));
+const shipped = (target) => askWhatShipped(target, applyToEnd, (result, describe) => reportChange(target, {}, describe).onDone(result));
+
+const remove = (target) => askToDelete(target, {
+  remove: (select, allow) => applyToEnd({...select, delete: true}, allow),
+  markShipped: () => shipped({...target, onDone: undefined}), // The selection stays for the deletion.
+  report(result) {
+    reportChange(target, {}, 'deleted').onDone(result);
+    if (target.one && location.hash === skuLink(target.one.sku)) location.hash = '#/skus';
+  },
+});
 
 // pause pauses SKUs. Only a limit group has a dialog, so the message also mentions a running draw.
 export async function pause(target) {

@@ -10,6 +10,7 @@ import {findGroup, groupReportLink} from './limit-group.js';
 import {menu} from './menu.js';
 import {ESTIMATE_NAME, describeEstimate, describeMissedDemand, estimatedDemand, explainEstimate, missedDemand} from './missed-demand.js';
 import {LONG_TIMEOUT, pageReader} from './page-reads.js';
+import {describeMissingUnits, splitShortfall} from './safety-stock.js';
 import {serverNow} from './server-clock.js';
 import {parts} from './stock.js';
 import {describeRange, timeRange} from './time-range.js';
@@ -56,11 +57,9 @@ function filled(h) {
 // describeReconciliation returns the result of a stock reconciliation, with each figure that explains the stock on hand.
 function describeReconciliation(/** @type {Record<string, any>} */ audit) {
   if (!audit.balanced) return `Reconciliation failed: ${audit.problems.join('; ')}`;
-  const result = audit.short
-    ? `Shortfall: ${units(audit.short)}. Incoming and released stock covers the shortfall first.`
-    : 'Every unit is accounted for, and nothing is oversold.';
+  const result = describeMissingUnits([audit]) || 'Every unit is accounted for, and nothing is oversold.';
   const figures = ['on_hand', 'committed', 'reserved', 'available'].map((field) => `${count(audit[field])} ${field === 'committed' ? 'sold but not shipped' : field.replace('_', ' ')}`);
-  if (audit.safety_stock) figures.push(`${count(audit.safety_stock)} safety stock`);
+  if (audit.safety_stock) figures.push(`${count(audit.safety_stock - splitShortfall([audit]).ofSafetyStock)} safety stock`);
   const backordered = audit.backordered ? ` Backordered: ${units(audit.backordered)}, reserved or sold but not in stock yet.` : '';
   return `${result} Current stock: ${figures.join(', ')}.${backordered}`;
 }
@@ -155,7 +154,7 @@ export function after(name) {
     if (!isTracked(h)) return;
     if (!h.sold_out_at) lead.append(` ${units(stock.available)} available now.`);
     text(proof, describeReconciliation(stock));
-    proof.className = stock.balanced && !stock.short ? '' : 'bad';
+    proof.className = stock.balanced && !splitShortfall([stock]).ofBuyers ? '' : 'bad';
   };
   const show = (h) => {
     const sum = (of) => h.data.reduce((n, r) => n + of(r), 0);

@@ -2,6 +2,7 @@
 import {drawEnd} from './draw.js';
 import {fulfillmentStatus} from './fulfillment.js';
 import {live} from './live.js';
+import {splitShortfall} from './safety-stock.js';
 import {serverNow} from './server-clock.js';
 import {count, el, text} from './ui.js';
 
@@ -53,10 +54,12 @@ export function shortfallStatus(units, status = SALE_STATUS.soldOut) {
 }
 
 // skuBadgeStatus is like saleStatus, but also marks a SKU that has a shortfall, or is on sale and low in stock. A row of a
-// list has the field low_stock, and a single SKU has its reserved units instead.
-export function skuBadgeStatus(sku) {
+// list has the field low_stock, and a single SKU has its reserved units instead. The total of a limit group needs its members.
+export function skuBadgeStatus(sku, members = [sku]) {
   const status = saleStatus(sku);
-  if (sku.short) return shortfallStatus(sku.short, status);
+  const {ofBuyers, ofSafetyStock} = splitShortfall(members);
+  if (ofBuyers) return shortfallStatus(ofBuyers, status);
+  if (ofSafetyStock) return {label: `${status.label}, safety stock low`, tone: 'warning'};
   const isLow = 'reserved' in sku ? sku.available + sku.reserved <= sku.low_at : sku.low_stock;
   return status === SALE_STATUS.onSale && isLow ? LOW_STOCK : status;
 }

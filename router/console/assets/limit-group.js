@@ -48,7 +48,8 @@ export const readGroup = (/** @type {string} */ name) => findGroup((path, parame
 // matchesSearch reports whether the API's search finds a SKU, which it does by the SKU and the product name.
 export function matchesSearch(/** @type {{sku: string, name?: string}} */ {sku, name = ''}, /** @type {string} */ search) {
   const searched = `${sku} ${name}`.toLowerCase();
-  return search.toLowerCase().split(/\s+/).every((word) => searched.includes(word));
+  const withoutAccents = searched.normalize('NFD').replace(/\p{Mn}/gu, '');
+  return search.toLowerCase().split(/\s+/).every((word) => searched.includes(word) || (/^[ -~]*$/.test(word) && withoutAccents.includes(word)));
 }
 
 // groupTarget returns the target of the actions for a group. It names every SKU, so no node can select other SKUs.

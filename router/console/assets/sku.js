@@ -17,7 +17,8 @@ import {curve, hero} from './stock.js';
 import {onWall} from './wall.js';
 
 export function sku(name) {
-  const act = buttons(['Restock', 'Limit', 'Drop']);
+  const act = buttons(['Restock', 'Limit', 'Drop'], ['Shipped', 'Delete']);
+  act.more.classList.add('as-stock');
   const top = hero(el('h1', {}, name), act.element);
   const lastCount = el('p.note.last-count');
   top.element.append(lastCount);

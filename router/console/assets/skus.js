@@ -24,7 +24,7 @@ const PAUSE_PER_COUNT_TIME = 60; // A count that takes five seconds is repeated 
 const BUSY = 'busy'; // no filter of the API, but its list of what sells now
 const FILTERS = {
   '': 'All SKUs', [BUSY]: 'Selling now', 'not_paused,not_opens,not_sold_out': 'Started, in stock, not paused', paused: 'Paused', sold_out: 'Sold out', low: 'Low stock', shortfall: 'Shortfall', opens: 'Scheduled', not_opens: 'Already started',
-  ends: 'Has end time', not_ends: 'No end time', limited: 'Has purchase limit', not_limited: 'No purchase limit',
+  ends: 'Has end time', not_ends: 'No end time', limited: 'Has purchase limit', not_limited: 'No purchase limit', not_tracked: 'Not tracked',
 };
 const COLUMNS = ['SKU', 'Available', 'Status', 'Starts', 'Ends', 'Limit', 'Units/s requested', 'Est. sell-out'];
 
@@ -149,7 +149,9 @@ function create() {
       limit, field(POLICY_LABELS.sale_starts_at, {name: 'opens', type: 'datetime-local'}, 'Leave empty to put the SKU on sale immediately.'),
       drawField(),
     ],
-    async done({sku, name, untracked, on_hand, most, opens, draw_seconds}) {
+    async done({sku: typedSKU, name: typedName, untracked, on_hand, most, opens, draw_seconds}) {
+      const [sku, name] = [typedSKU.trim(), typedName.trim()];
+      if (!sku) throw new Error('Enter a SKU.');
       const body = untracked ? {tracked: false} : {on_hand: Number(on_hand)};
       if (name) body.metadata = {name};
       if (most) body.max_per_buyer = Number(most);

@@ -1,9 +1,10 @@
 // What there is of one SKU: the number that matters, a bar of all units, and the curve.
-import {NOT_TRACKED, availableText, brief, count, duration, el, isTracked, keyed, rate, skuLink, soon, text, units} from './ui.js';
+import {NOT_TRACKED, availableText, brief, count, duration, el, isTracked, keyed, rate, skuLink, soon, text} from './ui.js';
 import {badge, skuBadgeStatus} from './badges.js';
 import {age, live} from './live.js';
 import {productNameOf} from './product-name.js';
 import {chart} from './charts.js';
+import {describeMissingUnits, splitShortfall} from './safety-stock.js';
 
 // parts are a SKU's units by what became of them. Their order and colors are the same everywhere.
 export const parts = [
@@ -43,15 +44,18 @@ export function hero(title, actions = null) {
   const legend = el('ul.legend.big', {}, ...items);
   const product = el('p.product');
   const status = badge();
-  const shortfall = el('p.shortfall.bad', {hidden: true});
+  const shortfall = el('p.shortfall', {hidden: true});
   const waiting = el('b');
   const waitlist = el('li', {}, waiting, ' on the waitlist');
   const totals = el('ul.legend.sale-totals', {}, waitlist);
   const element = el('section.hero', {}, el('div.title', {}, title, status.element, product),
     el('p.left-now', {}, number, el('span.beside', {}, unit, how)), actions, all.element, legend, totals, shortfall);
   return {element, update(sku, subtitle = productNameOf(sku)) {
+    const members = live.moment.group ?? [sku];
+    const missing = splitShortfall(members);
+    const present = {...sku, safety_stock: sku.safety_stock - missing.ofSafetyStock};
     text(product, subtitle);
-    status.update(skuBadgeStatus({...sku, available: sku.available + sku.in_transit}));
+    status.update(skuBadgeStatus({...sku, available: sku.available + sku.in_transit}, members));
     text(number, availableText(sku));
     number.classList.toggle('untracked', !isTracked(sku));
     number.style.setProperty('--length', number.textContent.length); // it must fit
@@ -63,10 +67,11 @@ export function hero(title, actions = null) {
     text(waiting, count(sku.waiting ?? 0));
     all.element.hidden = legend.hidden || !isTracked(sku);
     shortfall.hidden = !sku.short;
-    text(shortfall, sku.short ? `Shortfall: ${units(sku.short)}. Incoming and released stock covers the shortfall first.` : '');
-    all.update(sku);
+    shortfall.classList.toggle('bad', missing.ofBuyers > 0);
+    text(shortfall, describeMissingUnits(members));
+    all.update(present);
     parts.forEach((p, i) => {
-      text(values[i], count(p.name === 'available' ? sku.available : p.of(sku)));
+      text(values[i], count(p.name === 'available' ? sku.available : p.of(present)));
       items[i].hidden = (p.color === 'kept' && !sku.safety_stock) || (p.color === 'left' && !isTracked(sku));
     });
   }};

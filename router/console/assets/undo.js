@@ -9,7 +9,7 @@ const MAX_LISTED_EXAMPLES = 5;
 const MAX_LISTED_REJECTIONS = 100;
 
 // confirmUndo previews the undo of a bulk change or an import, and calls apply if the user confirms it. description
-// names the change. apply gets the value of the parameter "allow".
+// names the change. apply gets the value of the parameter "allow", and the word for the result if the undo pauses the SKUs.
 export async function confirmUndo(id, description, apply) {
   const preview = await json('POST', 'v1/bulk/undo?dry_run=true&list_rejected=true', {body: {id}});
   if (document.querySelector('dialog[open]')) return; // The user clicked twice, or has moved on.
@@ -21,7 +21,7 @@ export async function confirmUndo(id, description, apply) {
     text: description,
     fields: [
       el('p', {}, describeEffect(preview)),
-      canUndo ? saleNotice(preview) : null,
+      canUndo && !preview.paused ? saleNotice(preview) : null,
       objections.element,
       ...warningsOf(preview).map(openingNotice),
       shortfallNotice(preview),
@@ -32,7 +32,7 @@ export async function confirmUndo(id, description, apply) {
     danger: Boolean(preview.warning) || preview.goes_on_sale.skus > 0 || preview.deleted > 0 || preview.shortfall > 0,
     done() {
       objections.requireAll();
-      return apply(objections.allow());
+      return apply(objections.allow(), preview.paused ? 'paused' : undefined);
     },
   });
 }
@@ -40,10 +40,11 @@ export async function confirmUndo(id, description, apply) {
 // hasEffect reports whether an undo can do anything. If SKUs need no change, it still completes an earlier attempt.
 const hasEffect = ({changed, same, partly_reverted: partlyReverted = 0, retryable = 0}) => changed + same + partlyReverted + retryable > 0;
 
-function describeEffect({changed, same, deleted = 0, partly_reverted: partlyReverted = 0}) {
+function describeEffect({changed, same, deleted = 0, paused = 0, partly_reverted: partlyReverted = 0}) {
   const sentences = [
     deleted > 0 && `${units(deleted, 'SKU')} that the import created will be deleted.`,
-    changed > deleted && `${units(changed - deleted, 'SKU')} will be reverted.`,
+    paused > 0 && `${units(paused, 'SKU')} will be paused.`,
+    changed > deleted + paused && `${units(changed - deleted - paused, 'SKU')} will be reverted.`,
     partlyReverted > 0 && `${units(partlyReverted, 'SKU')} will be partly reverted.`,
     same > 0 && `${units(same, 'SKU')} ${same === 1 ? 'needs' : 'need'} no change.`,
   ];
