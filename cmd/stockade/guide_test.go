@@ -31,6 +31,7 @@ func TestGuideExamples(t *testing.T) {
 		{page: "selling/carts.md"},
 		{page: "selling/locations.md"},
 		{page: "selling/quotas.md", check: checkQuotaGuide},
+		{page: "selling/tickets.md"},
 		{page: "selling/orders.md"},
 		{page: "selling/waitlists.md", check: checkWaitlistGuide},
 		{page: "selling/waiting-room.md"},
