@@ -22,7 +22,7 @@ type PutChecks struct {
 // rejected with an *Objected or a *plan.DroppedRules.
 func (r *Router) PlanAndPutSKU(ctx context.Context, req *PutSKURequest, checks PutChecks) (SKUChangeResult, error) {
 	if req.CountedAt != 0 && !r.RecordsStockTimes() {
-		return SKUChangeResult{}, NotFinalized("the counted_at of a new SKU")
+		return SKUChangeResult{}, NotFinalized("the count time of a new SKU")
 	}
 	requested, err := r.putCommand(req)
 	if err := cmp.Or(err, r.CheckMovementTime("/counted_at", req.CountedAt)); err != nil {

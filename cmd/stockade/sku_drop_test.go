@@ -42,7 +42,7 @@ func TestPrepareNextDrop(t *testing.T) {
 	})
 	expect("bulk shoe-41 --delta 2 --dry-run", "1 waitlist entry is served first.")
 	newStart := runCLI(t, "sku", "bulk", "shoe-41", "--sale-starts-at", "2999-01-01T00:00:00Z", "--dry-run", "--ops-url", "http://"+dev.Ops)
-	if want := "stockade sku clear-waitlist shoe-41"; newStart.ExitCode != exitOK || !strings.Contains(newStart.Stdout, want) {
+	if want := "stockade sku clear-waitlist SKU"; newStart.ExitCode != exitOK || !strings.Contains(newStart.Stdout, want) {
 		t.Errorf("a new start exited with %d and printed %q, want success and %q", newStart.ExitCode, newStart.Stdout, want)
 	}
 	expect("clear-waitlist shoe-41", "Canceled 1 entry on the waitlist of SKU shoe-41")
@@ -167,7 +167,7 @@ func checkWarningsAboutWaitlist(t *testing.T, dev addresses) {
 			t.Errorf("the restock returned %+v, want it to mention the waitlist unless it is a replay", got)
 		}
 	}
-	if got := sku("set", "cap", "--sale-starts-at", "2999-01-01T00:00:00Z"); !strings.Contains(got.Stderr, "stockade sku clear-waitlist cap") {
+	if got := sku("set", "cap", "--sale-starts-at", "2999-01-01T00:00:00Z"); !strings.Contains(got.Stderr, "stockade sku clear-waitlist SKU") {
 		t.Errorf("the new start returned %+v, want a warning that names the way to clear the waitlist", got)
 	}
 }

@@ -29,6 +29,9 @@ type Problem struct {
 	Title string `json:"title"`
 	// Status is the HTTP status code.
 	Status int `json:"status"`
+	// Summary states the error, and any remedy that holds in every interface. Unlike Detail, it names no routes, flags or
+	// headers. Only the admin port sets it.
+	Summary string `json:"summary,omitempty"`
 	// Detail is a human-readable explanation of this error and what to do about it. The text can change between
 	// releases.
 	Detail string `json:"detail"`

@@ -1,20 +1,15 @@
 package bulk
 
 import (
-	"cmp"
 	"errors"
-	"fmt"
-	"path"
 
 	"stockade/allocator"
 	"stockade/router"
-	"stockade/router/api"
 	"stockade/router/httpapi/problems"
-	"stockade/router/policy"
 )
 
 // This file words the reasons why single SKUs are rejected. Merchandisers read them in the console and in the CLI, and
-// an undo reports them both before and after it runs. They therefore name no routes or headers, and use the present
+// an undo reports them both before and after it runs. They are therefore summaries, and use the present
 // tense for what the undo does.
 
 // reason explains why a SKU was rejected.
@@ -24,58 +19,25 @@ type reason struct {
 	retryable bool
 }
 
-// reasonFor returns the reason for an error. It has the code that a request for the single SKU would have returned.
+// reasonFor returns the reason for an error. It has the code that a request for the single SKU would have returned, and
+// names the SKU.
 func reasonFor(sku string, err error) reason {
-	problem := problems.Describe(err, problems.Origin{Op: "change_skus", SafeToRetry: true})
-	return reason{code: problem.Code, detail: cmp.Or(plainDetail(sku, err), problem.Detail), retryable: problem.Retryable}
-}
-
-// plainDetail returns the text for an error whose usual detail addresses programmers. It returns "" for other errors.
-func plainDetail(sku string, err error) string {
-	if _, unknown := errors.AsType[*router.UnknownOutcome](err); unknown {
-		return outcomeUnknownError(sku).Error() + "."
+	if rejection, ok := errors.AsType[*router.Rejection](err); ok && rejection.SKU == "" {
+		named := *rejection
+		named.SKU = allocator.SKU(sku)
+		err = &named
 	}
-	if router.IsTransient(err) {
-		return "SKU " + sku + " was not changed, because the cluster was busy or partly unavailable. Try again."
+	problem := problems.Describe(err, problems.Origin{Op: "change_skus", SafeToRetry: true, WantsSummary: true})
+	detail := problem.Summary
+	switch _, isUnknown := errors.AsType[*router.UnknownOutcome](err); {
+	case isUnknown:
+		detail = outcomeUnknownError(sku).Error() + "."
+	case router.IsTransient(err):
+		detail = "SKU " + sku + " was not changed, because the cluster was busy or partly unavailable. Try again."
+	case problem.Code == problems.InvalidRequest:
+		detail = "The settings of SKU " + sku + " would be invalid: " + detail
 	}
-	if invalid, ok := errors.AsType[*router.Invalid](err); ok {
-		first := invalid.Errors[0]
-		return "The settings of SKU " + sku + " would be invalid: " + fieldLabel(first) + " " + first.Detail + "."
-	}
-	rejection, ok := errors.AsType[*router.Rejection](err)
-	if !ok {
-		return ""
-	}
-	switch rejection.Code {
-	case allocator.CodeSKUNotFound:
-		return "SKU " + sku + " does not exist. It may have been deleted."
-	case allocator.CodeTooFewAvailableToRemove:
-		if rejection.IsForSafetyStock {
-			return fmt.Sprintf("SKU %s has too few available units for this safety stock: %d more needed, %d available. "+
-				"Set a lower safety stock, or restock the SKU first.", sku, rejection.Requested, rejection.Available)
-		}
-		return fmt.Sprintf("SKU %s has too few available units: %d needed, %d available. Use a smaller quantity. "+
-			"If you are recording lost units, select only this SKU, and choose to remove them even if too few are available.",
-			sku, rejection.Requested, rejection.Available)
-	case allocator.CodeSKUUntracked:
-		return "SKU " + sku + " is untracked, so it has no stock to change."
-	case allocator.CodeSKUHasComponents:
-		return "SKU " + sku + " is a bundle and has no stock of its own. Change the stock of its components instead."
-	case allocator.CodeKeyReused:
-		return "SKU " + sku + " has already received an older change with the same ID. Start a new change."
-	}
-	return ""
-}
-
-// fieldLabel returns the quoted label of the policy field that an error refers to, or else the error's JSON Pointer.
-func fieldLabel(e api.FieldError) string {
-	if e.Pointer == nil {
-		return e.Parameter + e.Header
-	}
-	if f, ok := policy.ByName[path.Base(*e.Pointer)]; ok {
-		return "“" + f.Label + "”"
-	}
-	return *e.Pointer
+	return reason{code: problem.Code, detail: detail, retryable: problem.Retryable}
 }
 
 // outcomeUnknownError returns the error for a SKU whose command may still take effect.

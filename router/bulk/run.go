@@ -28,11 +28,13 @@ const (
 var (
 	errKeyReused = &problems.Error{
 		Code:   allocator.CodeKeyReused.String(),
-		Detail: "this Idempotency-Key belongs to a different bulk change. Nothing was changed. Use a new key",
+		Detail: "the key of this request belongs to a different bulk change. Nothing was changed",
+		Advice: ". Use a new key",
 	}
 	errUndone = &problems.Error{
 		Code:   allocator.CodeKeyReused.String(),
-		Detail: "the bulk change with this Idempotency-Key was undone. To apply the change again, use a new key",
+		Detail: "the bulk change with the key of this request was undone",
+		Advice: ". To apply the change again, use a new key",
 	}
 	errSelectionTooLarge = &problems.Error{
 		Code:   problems.InvalidRequest,

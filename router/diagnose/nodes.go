@@ -117,15 +117,12 @@ func upgradeFindings(cluster *api.Cluster) []finding {
 	}}
 }
 
-// deadlineLayout formats the time at which an upgrade is finalized.
-const deadlineLayout = "15:04 UTC on 2 January"
-
 // rollbackWindowFindings returns a note if all nodes support a newer format that the cluster does not use yet.
 func rollbackWindowFindings(cluster *api.Cluster) []finding {
 	if NewestFormat(cluster) == cluster.Format {
 		return nil
 	}
-	deadline := cluster.WayBackUntil.Time().Format(deadlineLayout)
+	deadline := cluster.WayBackUntil.String()
 	if cluster.UpgradePostponed {
 		return []finding{{
 			Check: checkNameVersions, Note: true, Link: linkAnd,

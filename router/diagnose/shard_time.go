@@ -14,7 +14,7 @@ func shardTimeFindings(cluster *api.Cluster) (findings []finding) {
 			Check: checkNameShardTime, Command: "stockade cluster advance-time --dry-run", Runbook: "StockadeShardTimeLags",
 			Link:      linkNone,
 			Condition: fmt.Sprintf("sales open and end late: the time of %s is up to %v behind the nodes' clocks", api.ShardList(shards), lag),
-			Do:        "Check that the clocks are correct. Then preview the effects of advancing shard time, and repeat the command without --dry-run.",
+			Do:        "Check that the clocks are correct. Then preview the effects of advancing shard time, and advance it.",
 		})
 	}
 	if shards, lead := shardsWithTimeOffset(cluster, -1); len(shards) > 0 {

@@ -22,13 +22,20 @@ import (
 // certificate of the cluster, which is that of a node or a router and permits every operation. Any other certificate
 // counts as absent. While the cluster requires no token, every client may perform every operation.
 
-// These are the details of 401 responses.
-const (
-	missingTokenDetail = "the request requires an API token: send the header Authorization: Bearer TOKEN. An administrator can create a token with stockade token create"
-	invalidTokenDetail = "the API token is not valid: it is mistyped or was revoked"
-	// unregisteredTokenDetail replaces invalidTokenDetail after a restore.
-	unregisteredTokenDetail = "the API token is not valid: it is mistyped, was revoked, or has not been registered since the restore. " +
-		"An administrator can register a token that is still in use with stockade token create --from-file"
+// These are the errors of 401 responses.
+var (
+	errMissingToken = &problems.Error{
+		Code:   problems.Unauthorized,
+		Detail: "the request requires an API token",
+		Advice: ": send the header Authorization: Bearer TOKEN. An administrator can create a token with stockade token create",
+	}
+	errInvalidToken = &problems.Error{Code: problems.Unauthorized, Detail: "the API token is not valid: it is mistyped or was revoked"}
+	// errUnregisteredToken replaces errInvalidToken after a restore.
+	errUnregisteredToken = &problems.Error{
+		Code:   problems.Unauthorized,
+		Detail: "the API token is not valid: it is mistyped, was revoked, or has not been registered since the restore",
+		Advice: ". An administrator can register a token that is still in use with stockade token create --from-file",
+	}
 )
 
 // authorize authenticates the client, applies its rate limit and checks that it may perform the operation. It
@@ -64,12 +71,12 @@ func (c *call) authenticate() error {
 	if c.token == nil {
 		c.setHeader("Www-Authenticate", "Bearer")
 		if !c.head.Header.Has(headerAuthorization) {
-			return &problems.Error{Code: problems.Unauthorized, Detail: missingTokenDetail}
+			return errMissingToken
 		}
 		if c.Router != nil && c.Router.RestoredBackupAt() != 0 {
-			return &problems.Error{Code: problems.Unauthorized, Detail: unregisteredTokenDetail}
+			return errUnregisteredToken
 		}
-		return &problems.Error{Code: problems.Unauthorized, Detail: invalidTokenDetail}
+		return errInvalidToken
 	}
 	if c.token.IsExpired() {
 		c.setHeader("Www-Authenticate", "Bearer")

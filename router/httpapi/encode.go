@@ -181,6 +181,7 @@ func appendProblem(b []byte, p *api.Problem) []byte {
 	b = appendString(append(b, `{"type":`...), p.Type)
 	b = appendString(append(b, `,"title":`...), p.Title)
 	b = strconv.AppendInt(append(b, `,"status":`...), int64(p.Status), 10)
+	b = appendOptionalString(b, `,"summary":`, p.Summary)
 	b = appendString(append(b, `,"detail":`...), p.Detail)
 	b = appendString(append(b, `,"code":`...), p.Code)
 	b = strconv.AppendBool(append(b, `,"retryable":`...), p.Retryable)

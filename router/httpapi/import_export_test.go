@@ -218,7 +218,7 @@ func TestConflictNamesItsValues(t *testing.T) {
 	h := newHarness(t)
 	file := h.exportSheet("mug").with("max_per_buyer", "5", "name", "Cup", "low_at", "3")
 	h.do("PATCH", "/v1/skus/mug", `{"max_per_buyer":2,"metadata":{"name":"Jug"}}`).wantStatus(http.StatusOK)
-	const want = `SKU mug has changed since the export: max_per_buyer was 0, is now 2, and is 5 in the file; ` +
+	const want = `SKU mug has changed since the export: “Max per buyer” was 0, is now 2, and is 5 in the file; ` +
 		`name was empty, is now "Jug", and is "Cup" in the file.`
 	if p := h.importRows("existing=policy", file.String())[0].Problem; p == nil || !strings.HasPrefix(p.Detail, want) {
 		t.Errorf("the problem is %+v, want %q", p, want)

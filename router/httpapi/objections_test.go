@@ -481,7 +481,7 @@ func TestActionWithoutEffectOnABundleFails(t *testing.T) {
 func TestPutDoesNotDropRules(t *testing.T) {
 	const policy = `{"max_per_buyer":2,"safety_stock":1,"max_ttl_seconds":60,"metadata":{"name":"Mug"}}`
 	for _, c := range []struct{ body, header, want string }{
-		{`{"low_at":5}`, "Accept: */*", "would remove max_per_buyer (2), safety_stock (1), max_ttl_seconds (60) and metadata."},
+		{`{"low_at":5}`, "Accept: */*", "would remove “Max per buyer” (2), “Safety stock” (1), “Max TTL” (60) and metadata."},
 		{`{"low_at":5}`, "If-Match: *", ""},
 		{policy, "Accept: */*", ""},
 		{`{"max_per_buyer":0,"safety_stock":2,"max_ttl_seconds":120,"metadata":{}}`, "Accept: */*", ""},

@@ -40,7 +40,7 @@ var adminPages = api.Pages{Pages: []api.Page{
 func explainErrorCode(c *call) error {
 	e, ok := problems.Explain(c.pathArgs[0])
 	if !ok {
-		return &problems.Error{Code: problems.PathNotFound, Detail: "unknown error code " + strconv.Quote(c.pathArgs[0]) + ". GET /problems lists all codes"}
+		return &problems.Error{Code: problems.PathNotFound, Detail: "unknown error code " + strconv.Quote(c.pathArgs[0]), Advice: ". GET /problems lists all codes"}
 	}
 	return c.writeJSONOrHTML("problem", e)
 }

@@ -32,7 +32,7 @@ func checkResumeSales(c *call) error {
 	check.Objections = nil // The resume pauses such SKUs instead of failing.
 	if len(check.InterruptedDraws) > 0 {
 		check.Warning = "Turns in the draws of " + plan.DescribeUnits(0, check.InterruptedDraws) + " have passed during the stop. " +
-			"Resuming all sales pauses those SKUs. For a new draw instead, first give them a start in the future."
+			"Resuming all sales pauses those SKUs. You can then resume them with a new draw."
 	}
 	return c.writeJSONOrFail(check, err)
 }

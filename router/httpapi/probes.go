@@ -76,6 +76,7 @@ func probeReadiness(c *call) error {
 			obstacles = append(obstacles, notReadyDetail(state.Shards))
 		}
 		problem := problems.New(problems.NotReady, strings.Join(slices.Concat(obstacles, state.Warnings), " "))
+		problem.Summary, _, _ = strings.Cut(problem.Detail, verboseReadinessAdvice)
 		if verbose {
 			problem.Shards = state.Shards
 		}
@@ -139,6 +140,8 @@ func latencyWarnings(cluster *api.Cluster) (warnings []string) {
 	return warnings
 }
 
+const verboseReadinessAdvice = " See /readyz?verbose=1 for details."
+
 // notReadyDetail returns an error detail that names the first shard that is not ready, and the reason.
 func notReadyDetail(shards []api.ShardReadiness) string {
 	missing := 0
@@ -159,5 +162,5 @@ func notReadyDetail(shards []api.ShardReadiness) string {
 	if missing > 1 {
 		text += ". Other shards that are not ready: " + strconv.Itoa(missing-1)
 	}
-	return text + ". See /readyz?verbose=1 for details."
+	return text + "." + verboseReadinessAdvice
 }

@@ -89,7 +89,7 @@ func (c *call) describeItem(op, itemsPointer string, index int, err error) (stat
 		return http.StatusOK, nil
 	}
 	pointer := itemsPointer + strconv.Itoa(index)
-	problem = problems.Describe(err, problems.Origin{IDSalt: c.idSalt, Op: op, BatchItemPointer: pointer, SafeToRetry: true})
+	problem = problems.Describe(err, problems.Origin{IDSalt: c.idSalt, Op: op, BatchItemPointer: pointer, SafeToRetry: true, WantsSummary: c.isAdminPort})
 	if problem.Code == problems.Internal {
 		c.logInternalItemError(err)
 	}

@@ -15,7 +15,9 @@ func (c *call) checkInheritedExpiry(t *clusterconfig.Token) error {
 	if t.ExpiresAtMS != 0 || record.ExpiresAtMS == 0 || time.Now().UnixMilli() < record.ExpiresAtMS {
 		return nil
 	}
-	return &problems.Error{Code: problems.ClusterChangeRejected, Detail: fmt.Sprintf(
-		`the token was not created, because the restored backup's token %[1]s expired at %[2]s: set a new expiry with --valid-for or expires_at, `+
-			`or first drop all of the backup's limits with "stockade token revoke %[1]s"`, t.Name, api.Time(record.ExpiresAtMS))}
+	return &problems.Error{
+		Code:   problems.ClusterChangeRejected,
+		Detail: fmt.Sprintf("the token was not created, because the restored backup's token %s expired at %s", t.Name, api.Time(record.ExpiresAtMS)),
+		Advice: `: set a new expiry with --valid-for or expires_at, or first drop all of the backup's limits with "stockade token revoke ` + t.Name + `"`,
+	}
 }

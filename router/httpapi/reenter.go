@@ -20,7 +20,7 @@ func reenterOrders(c *call, body *api.ReenterRequest) error {
 	valid, indexes := admitValidItems(c, body.Orders)
 	response := c.newBatchResponse(len(body.Orders), indexes, http.StatusCreated)
 	response.originOf = func(i int) problems.Origin {
-		return problems.Origin{IDSalt: c.idSalt, Op: opReenter, BatchItemPointer: "/orders/" + strconv.Itoa(i), SafeToRetry: true}
+		return problems.Origin{IDSalt: c.idSalt, Op: opReenter, BatchItemPointer: "/orders/" + strconv.Itoa(i), SafeToRetry: true, WantsSummary: true}
 	}
 	if len(valid) == 0 {
 		return response.write()

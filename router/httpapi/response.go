@@ -108,6 +108,9 @@ func (c *call) writeProblem(p *api.Problem) {
 		const defaultSeconds = 1 // An election takes about half a second, and a full queue drains faster.
 		c.setHeader("Retry-After", strconv.Itoa(cmp.Or(c.retryAfterSeconds, defaultSeconds)))
 	}
+	if !c.isAdminPort {
+		p.Summary = ""
+	}
 	c.problemCodeOrOK = p.Code
 	c.out = appendProblem(c.out[:0], p)
 	c.write(p.Status, api.ProblemType)

@@ -29,7 +29,7 @@ func (c *call) pauseInterruptedDraws(request router.SetSalesRequest) (sales api.
 	if len(paused) > 0 {
 		sales.PausedSKUs = paused
 		sales.Warning = "Turns in the draws of " + plan.DescribeUnits(0, paused) + " have passed during the stop, so those SKUs " +
-			"were paused. For a new draw, give them a start in the future, and then resume them."
+			"were paused. You can resume them with a new draw."
 		c.record.auditDetail = map[string][]string{"paused_skus": paused[:min(len(paused), maxAuditedPausedSKUs)]}
 	}
 	if err != nil {

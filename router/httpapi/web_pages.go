@@ -39,9 +39,9 @@ func (c *call) checkHost() error {
 		return nil
 	}
 	return &problems.Error{
-		Code: problems.CrossOrigin,
-		Detail: "the host " + strconv.Quote(c.head.Host) + " is not accepted, because this port has no authentication and any web page could use such a name. " +
-			"Use localhost or an IP address, create an admin token, or start the process with --insecure",
+		Code:   problems.CrossOrigin,
+		Detail: "the host " + strconv.Quote(c.head.Host) + " is not accepted, because this port has no authentication and any web page could use such a name",
+		Advice: ". Use localhost or an IP address, create an admin token, or start the process with --insecure",
 	}
 }
 

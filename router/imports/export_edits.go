@@ -11,7 +11,6 @@ import (
 	"stockade/router/plan"
 	"stockade/router/policy"
 	"stockade/router/stockfile"
-	"stockade/router/warnings"
 )
 
 // This file applies the edits of an export. Package stockfile finds them, and compares them with the SKU.
@@ -25,7 +24,7 @@ func (im *Import) applyPolicyCells(s *step, row *stockfile.Row, wanted *api.Patc
 	if merge == nil {
 		return nil
 	}
-	s.conflicts = im.describeConflicts(merge.Conflicts)
+	s.conflicts = describeConflicts(merge.Conflicts)
 	s.editedFields = merge.Fields
 	if err := im.decodeRow(row, merge.Patch, true, wanted); err != nil || merge.Metadata == nil {
 		return err
@@ -43,7 +42,7 @@ const (
 	maxQuotedValueSize = 100
 )
 
-func (im *Import) describeConflicts(conflicts []stockfile.Conflict) (described []plan.Conflict) {
+func describeConflicts(conflicts []stockfile.Conflict) (described []plan.Conflict) {
 	for _, c := range conflicts[:min(len(conflicts), maxNamedFields)] {
 		describe := func(value string) string {
 			var at api.Time
@@ -51,12 +50,12 @@ func (im *Import) describeConflicts(conflicts []stockfile.Conflict) (described [
 			case value == "":
 				return "empty"
 			case policy.ByName[c.Field].Kind == policy.Time && json.Unmarshal([]byte(value), &at) == nil:
-				return warnings.FormatTime(at, im.timeZone)
+				return at.String()
 			}
 			return shorten(value)
 		}
 		described = append(described, plan.Conflict{
-			Field: shorten(c.Field), Exported: describe(c.Exported), Current: describe(c.Current), Edited: describe(c.Edited),
+			Field: shorten(policy.QuotedLabel(c.Field)), Exported: describe(c.Exported), Current: describe(c.Current), Edited: describe(c.Edited),
 		})
 	}
 	return described
@@ -113,7 +112,10 @@ func (im *Import) lacksExportedPolicy(row *stockfile.Row) bool {
 }
 
 const missingExportedPolicyDetail = "is missing, so the import cannot tell your edits from later changes of the SKU. " +
-	"Export the SKUs again and repeat your edits, or apply all filled cells with columns=exported_policy="
+	"Export the SKUs again and repeat your edits, or apply all filled cells"
+
+// missingExportedPolicyAdvice ends the detail of that problem.
+const missingExportedPolicyAdvice = " To apply all filled cells, pass columns=exported_policy=."
 
 // missingExportedPolicyError returns the error for such a row if it differs from its SKU.
 func missingExportedPolicyError(row *stockfile.Row) api.FieldError {
@@ -131,7 +133,11 @@ func (im *Import) checkIgnoredPolicy(s *step, row *stockfile.Row) error {
 	if merge == nil {
 		return nil
 	}
-	fields := shorten(strings.Join(merge.Fields, ", "))
+	var labels []string
+	for _, field := range merge.Fields {
+		labels = append(labels, policy.QuotedLabel(field))
+	}
+	fields := shorten(strings.Join(labels, ", "))
 	problem := row.CellError("sku", fmt.Sprintf("is %q, whose row has edits (%s), %s", row.SKU, fields, droppedPolicyEditAdvice))
 	problem.Cause = droppedPolicyEditAdvice
 	problem.Hint = api.NewHint("existing", "policy")

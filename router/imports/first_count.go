@@ -24,8 +24,8 @@ import (
 // shippedIgnoredWarning is the warning for a recount if only the parameter shipped says that orders have left.
 var shippedIgnoredWarning = &api.ImportWarning{
 	Code: api.ImportWarningShippedIgnored,
-	Detail: "No orders are marked as shipped, because the parameter shipped applies only until a SKU has a reported shipment. " +
-		"To say which orders have left since then without a report, set recount_shipped, which must not be later than shipped.",
+	Detail: "No orders are marked as shipped, because the answer for first counts applies only until a SKU has a reported shipment. " +
+		"Say separately which orders have left since then without a report. That answer must not cover later orders than the first.",
 	Hint: api.NewHint("recount_shipped", "none", "TIME", "all"),
 }
 

@@ -18,7 +18,7 @@ import (
 // change returns the planner's form of a step. The previews of its count and its shipment must have run.
 func (im *Import) change(row *stockfile.Row, s *step, similarSKUs map[string]string) *plan.Change {
 	source := &plan.Row{
-		IsCount: im.RecordsInventoryCounts, Zone: im.timeZone, MayUseSimilarSKU: !im.UsesSimilarSKUs,
+		IsCount: im.RecordsInventoryCounts, MayUseSimilarSKU: !im.UsesSimilarSKUs,
 		Conflicts: s.conflicts, EmptiesSchedule: s.emptiesSchedule(row), SetsBackorderLimit: im.setsBackorderLimit(row, s),
 	}
 	if row.IsAdded() {

@@ -107,7 +107,7 @@ func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 	return err
 }
 
-// describeRestock sets the time and the planned result of a step that restocks an existing SKU. Its warning has times in zone.
+// describeRestock sets the time and the planned result of a step that restocks an existing SKU. zone is that of the file.
 func (s *step) describeRestock(p *plan.Plan, zone *time.Location) {
 	s.Outcome = api.ImportChanged
 	s.After = max(0, p.After.Stock.OnHand)

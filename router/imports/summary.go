@@ -147,7 +147,7 @@ func (im *Import) summarizeOutcomes(s *api.ImportSummary, resultOf ResultFunc) (
 		if im.File.Rows[i].IsAdded() {
 			reason += " omitted"
 		}
-		detail := DetailWithAllErrors(r.Problem)
+		detail := problems.SummaryOf(r.Problem)
 		matchesFile := im.ExistsAsImported(i, &r)
 		if matchesFile {
 			reason += " matches file"
@@ -290,22 +290,6 @@ func (im *Import) findSimilarSKUs() []string {
 		seen[folded] = sku
 	}
 	return pairs
-}
-
-// DetailWithAllErrors returns the detail of a row's problem. If the row has several errors, the text lists them all.
-func DetailWithAllErrors(p *api.Problem) string {
-	if p.Code != problems.InvalidRequest || len(p.Errors) == 0 {
-		return p.Detail
-	}
-	var all []string
-	for _, e := range p.Errors {
-		if *e.Pointer == "" && e.Column == "" {
-			all = append(all, "The line "+e.Detail+".")
-		} else {
-			all = append(all, problems.FormatFieldError(e))
-		}
-	}
-	return strings.Join(all, " ")
 }
 
 // problemGroupingKey returns a key that is equal for problems with the same cause.

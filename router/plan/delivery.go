@@ -61,7 +61,7 @@ func (p *Plan) objectToDelivery(format string, eventAt api.Time, answers ...api.
 	if !p.Change.mayMeet(code) || p.HasObjection(code) {
 		return
 	}
-	objection := newObjection(code, p.Change.SKU, fmt.Sprintf(format, p.Change.SKU, p.formatTime(eventAt)))
+	objection := newObjection(code, p.Change.SKU, fmt.Sprintf(format, p.Change.SKU, eventAt))
 	if answers != nil {
 		objection.Hint = &api.Hint{Options: append(answers, api.HintOption{Name: "allow", Value: code})}
 	}
@@ -85,7 +85,7 @@ func (p *Plan) resolveDate(m *Movement) api.Time {
 	case m.SameDay == AfterCount:
 		return eventAt + 1
 	default:
-		question := newObjection(api.ObjectionMayBeCounted, sku.SKU, "SKU "+sku.SKU+" "+event+" at "+p.formatTime(eventAt)+
+		question := newObjection(api.ObjectionMayBeCounted, sku.SKU, "SKU "+sku.SKU+" "+event+" at "+eventAt.String()+
 			", and the delivery has only that date. Say whether it arrived before or after that time.")
 		question.Hint = api.NewHint("same_day", string(BeforeCount), string(AfterCount))
 		p.Objections = append(p.Objections, question)

@@ -21,7 +21,7 @@ func (p *Plan) objectToInterruptedDraw(closed *State) {
 		p.NeedsStock = true
 	}
 	p.Object(api.ObjectionInterruptedDraw, "Turns in the draw of SKU %s have passed while %s was not on sale. All of those "+
-		"buyers would be admitted together, so the fastest would win. For a new draw, first give SKU %[1]s a start in the future.",
+		"buyers would be admitted together, so the fastest would win.",
 		closed.SKU, describeIfOther(p.Change.SKU, closed.SKU))
 }
 

@@ -10,7 +10,7 @@ import (
 // DroppedRules is the error for a PUT that would remove rules by omitting them. Its sender probably wanted to change one field.
 type DroppedRules struct {
 	OpensSale bool   // The request drops a start or a draw that keeps buyers waiting.
-	Detail    string // The message, without its final period.
+	Detail    string // The summary, without its final period.
 }
 
 // Error implements error.
@@ -19,14 +19,13 @@ func (e *DroppedRules) Error() string { return e.Detail }
 // CheckReplacement returns a *DroppedRules if replacing the policy of a SKU would remove rules by accident. isNamed reports
 // whether the request has a field. Such a field was meant to change, even if it is set to its default.
 func CheckReplacement(before *State, next *api.PatchSKURequest, isNamed func(field string) bool, now api.Time) error {
-	const advice = "Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the ETag or *"
 	if mistake := describeDroppedStart(before, next, now); mistake != "" {
-		return &DroppedRules{OpensSale: true, Detail: mistake + ". " + advice}
+		return &DroppedRules{OpensSale: true, Detail: mistake}
 	}
 	var dropped []string
 	for i := range policy.Fields {
 		if f := &policy.Fields[i]; !isNamed(f.Name) && !f.HasDefault(&before.Settings) {
-			dropped = append(dropped, fmt.Sprintf("%s (%v)", f.Name, f.In(&before.Settings)))
+			dropped = append(dropped, fmt.Sprintf("%s (%v)", policy.QuotedLabel(f.Name), f.In(&before.Settings)))
 		}
 	}
 	if !isNamed("metadata") && before.Settings.Metadata != nil {
@@ -35,8 +34,8 @@ func CheckReplacement(before *State, next *api.PatchSKURequest, isNamed func(fie
 	if dropped == nil {
 		return nil
 	}
-	return &DroppedRules{Detail: fmt.Sprintf("PUT replaces the whole policy of SKU %s, so this request would remove %s. %s",
-		before.SKU, joinWithAnd(dropped), advice)}
+	return &DroppedRules{Detail: fmt.Sprintf("this request replaces the whole policy of SKU %s, and would remove %s",
+		before.SKU, joinWithAnd(dropped))}
 }
 
 // describeDroppedStart says how a new policy drops the start or the draw of a sale that is not open to all buyers yet. It returns
@@ -47,9 +46,9 @@ func describeDroppedStart(before *State, next *api.PatchSKURequest, now api.Time
 	case before.openToAllAt() <= now:
 		return ""
 	case next.SaleStartsAt == 0:
-		mistake = "omits sale_starts_at and would open it immediately"
+		mistake = "omits the start and would open it immediately"
 	case next.DrawSeconds == 0 && before.hasDraw():
-		mistake = "has no draw_seconds and would open it for all buyers at once"
+		mistake = "has no draw and would open it for all buyers at once"
 	default:
 		return ""
 	}

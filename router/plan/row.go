@@ -1,14 +1,11 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
-	"time"
 
 	"stockade/internal/wording"
 	"stockade/router/api"
-	"stockade/router/warnings"
 )
 
 // Row describes the row of a stock file from which a change comes.
@@ -19,7 +16,6 @@ type Row struct {
 	SimilarSKU string
 	// MayUseSimilarSKU reports that the user has not yet asked to apply such rows to the existing SKUs.
 	MayUseSimilarSKU bool
-	Zone             *time.Location // The time zone of the file.
 	Conflicts        []Conflict
 	// IsGoneSinceExport reports that the import applies the edits of an export, which had the row's SKU although it does not exist now.
 	IsGoneSinceExport bool
@@ -89,16 +85,7 @@ func (p *Plan) objectToEmptiedStart() {
 			"would be admitted at once. To keep the schedule, restore the cell.", p.Change.SKU)
 	case RemovesDraw:
 		p.Object(api.ObjectionEmptiedStart, "The draw of SKU %s was emptied in the file, so the fastest buyers would win at %s. "+
-			"To keep the draw, restore the cell.", p.Change.SKU, p.formatTime(p.After.Settings.SaleStartsAt))
+			"To keep the draw, restore the cell.", p.Change.SKU, p.After.Settings.SaleStartsAt)
 	default:
 	}
-}
-
-// formatTime formats a time for an objection, in the zone of the change's file or else in UTC.
-func (p *Plan) formatTime(at api.Time) string {
-	var zone *time.Location
-	if p.Change.Row != nil {
-		zone = p.Change.Row.Zone
-	}
-	return warnings.FormatTime(at, cmp.Or(zone, time.UTC))
 }

@@ -47,13 +47,8 @@ func DescribeWaitlistsAheadOfStart(entries int64, skus []string) string {
 	if len(skus) == 0 {
 		return ""
 	}
-	sku, page := "SKU", "each SKU's page"
-	if len(skus) == 1 {
-		sku, page = wording.ShellOperand(skus[0]), "the SKU's page"
-	}
 	return "At the new start, " + warnings.CountWaitlistEntries(entries) + " of " + DescribeUnits(0, skus) +
-		` will be served ahead of all other buyers. To prevent that, click "Clear waitlist" on ` + page +
-		` in the console, or run "stockade sku clear-waitlist ` + sku + `".`
+		" will be served ahead of all other buyers. " + warnings.ClearWaitlistRemedy
 }
 
 // listNames returns a text such as "a, b, c, d, e, …".

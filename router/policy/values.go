@@ -40,6 +40,14 @@ func (f *Field) In(r *api.PatchSKURequest) reflect.Value {
 	return reflect.ValueOf(r).Elem().FieldByIndex(f.requestIndex)
 }
 
+// QuotedLabel returns the words for a field in a message. It returns the name if the policy has no such field.
+func QuotedLabel(name string) string {
+	if f, ok := ByName[name]; ok {
+		return "“" + f.Label + "”"
+	}
+	return name
+}
+
 // InputLabel returns the label of the field's input in the console, which names the unit of a duration.
 func (f *Field) InputLabel() string {
 	if f.Kind == Seconds {

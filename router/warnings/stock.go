@@ -8,13 +8,12 @@ import (
 	"stockade/router/api"
 )
 
-// FormatTime formats the time of a movement or a count for a warning.
-func FormatTime(at api.Time, zone *time.Location) string {
-	return at.Time().In(zone).Format("2006-01-02 15:04:05 MST")
-}
+// ClearWaitlistRemedy ends the warning about a waitlist that precedes a new start.
+const ClearWaitlistRemedy = "To prevent that, clear the waitlist."
 
 // IncludedInCount returns the warning for a movement that has left the stock on hand unchanged, because it is not later
-// than the SKU's last count. Zero means now for the movement, and no count for the SKU.
+// than the SKU's last count. Zero means now for the movement, and no count for the SKU. A movement at midnight in
+// zone may have only a date.
 func IncludedInCount(happenedAt, countedAt api.Time, zone *time.Location) string {
 	if happenedAt == 0 || happenedAt > countedAt {
 		return ""
@@ -29,19 +28,21 @@ func IncludedInInitialStock(happenedAt, createdAt api.Time, zone *time.Location)
 
 func includedIn(source string, happenedAt, sourceAt api.Time, zone *time.Location) string {
 	moved := happenedAt.Time().In(zone)
-	movedText := FormatTime(happenedAt, zone)
+	movedText := " of " + happenedAt.String()
 	advice := ""
 	switch {
+	case sourceAt-happenedAt <= 1: // The user has given no time, and has only said that the movement came first.
+		movedText = ""
 	case moved.Format(time.TimeOnly) != "00:00:00":
 	case moved.Format(time.DateOnly) == sourceAt.Time().In(zone).Format(time.DateOnly):
 		advice = "Midnight may stand for a missing time of day. "
 	default: // The movement probably has only a date, and its time of day cannot matter.
-		movedText = moved.Format(time.DateOnly)
+		movedText = " of " + moved.Format(time.DateOnly)
 	}
 	// Entering the movement again would return or cancel further units of an order.
 	advice += "If the movement came after the " + source + ", correct its time, or adjust the stock by its units if it is already recorded."
-	return fmt.Sprintf("The stock on hand does not change, because the %s of %s already includes this movement of %s. %s",
-		source, FormatTime(sourceAt, zone), movedText, advice)
+	return fmt.Sprintf("The stock on hand does not change, because the %s of %s already includes this movement%s. %s",
+		source, sourceAt, movedText, advice)
 }
 
 // WaitlistServedFirst returns the sentence about the waitlist entries that get the units of a restock. It counts entries,

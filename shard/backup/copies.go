@@ -30,9 +30,11 @@ var errInconsistentCopies = errors.New("cannot capture a consistent state, becau
 
 // incompleteCopiesError returns the error for a backup that may lack the writes since a time.
 func incompleteCopiesError(since time.Time) error {
-	return fmt.Errorf("the backup may lack writes since %s, because a shard has no leader and too few nodes have its data in memory: "+
-		"start the nodes whose disks are intact, or save the remaining data with: stockade backup FILE --allow-incomplete",
-		since.Format(time.RFC3339))
+	return &AdvisedError{
+		Cause: fmt.Errorf("the backup may lack writes since %s, because a shard has no leader and too few nodes have its data in memory",
+			since.UTC().Format("2006-01-02T15:04:05.000Z")),
+		Advice: "start the nodes whose disks are intact, or save the remaining data with: stockade backup FILE --allow-incomplete",
+	}
 }
 
 // Copy is the state that a replica has in memory, regardless of whether its shard has a leader.

@@ -113,8 +113,8 @@ func (s *Service) Restore(ctx context.Context, backup io.Reader) (RestoreResult,
 func (s *Service) checkSettings(h *raftfsm.BackupHeader) error {
 	switch cluster := s.cfg.Cluster(); {
 	case len(h.Shards) != cluster.Shards || h.RetentionMS != cluster.RetentionMS:
-		return fmt.Errorf("%w: start a new cluster with --shards %d --retention %v",
-			ErrSettingsMismatch, len(h.Shards), time.Duration(h.RetentionMS)*time.Millisecond)
+		advice := fmt.Sprintf("start a new cluster with --shards %d --retention %v", len(h.Shards), time.Duration(h.RetentionMS)*time.Millisecond)
+		return &AdvisedError{Cause: ErrSettingsMismatch, Advice: advice}
 	case h.Format > cluster.Format:
 		return fmt.Errorf("%w: the backup has format %d, but the cluster uses format %d until its upgrade is finalized: run stockade cluster upgrade",
 			ErrSettingsMismatch, h.Format, cluster.Format)

@@ -277,7 +277,7 @@ func ParseErrorResponse(status string, body []byte) error {
 func (p *Problem) Error() string { return p.OneLine(APIFieldName) }
 
 // OneLine formats the problem as one line. The line lists the field errors or, if there are none, contains the
-// detail. fieldName supplies the name of each field.
+// summary. It has the detail instead if that advises a flag, or if there is no summary. fieldName supplies the name of each field.
 func (p *Problem) OneLine(fieldName func(api.FieldError) string) string {
 	var details []string
 	for _, e := range p.Errors {
@@ -287,12 +287,23 @@ func (p *Problem) OneLine(fieldName func(api.FieldError) string) string {
 	}
 	text := strings.Join(details, "; ")
 	if text == "" {
+		text = p.Summary
+	}
+	if text == "" || text == p.Summary && strings.Contains(p.Advice(), " --") {
 		text = p.Detail
 	}
 	if p.Code == "invalid-request" { // "stockade explain" has nothing to add for this code.
 		return text
 	}
 	return fmt.Sprintf("%s (stockade explain %s)", text, p.Code)
+}
+
+// Advice returns the part of the detail that follows the summary. It returns "" if there is no summary.
+func (p *Problem) Advice() string {
+	if p.Summary == "" {
+		return ""
+	}
+	return strings.TrimPrefix(p.Detail, strings.TrimSuffix(p.Summary, "."))
 }
 
 // APIFieldName returns the API's name for the header, parameter or body field that a field error refers to.

@@ -62,11 +62,11 @@ func ShowShortfall(w io.Writer, r *api.BulkResult, subject string) {
 // ShowBulkProblems prints why SKUs were rejected, and which shards have not applied the change yet.
 func ShowBulkProblems(w io.Writer, r *api.BulkResult) {
 	for _, rejected := range r.Rejected {
-		fmt.Fprintf(w, "%s: %s\n", rejected.SKU, rejected.Detail)
+		fmt.Fprintf(w, "%s: %s\n", rejected.SKU, WithLocalTimes(rejected.Detail))
 	}
 	if len(r.Rejected) < r.Refused {
 		for _, reason := range r.Reasons {
-			fmt.Fprintf(w, "%s, for example %s: %s\n", wording.Count(reason.Count, "SKU"), reason.SKU, reason.Detail)
+			fmt.Fprintf(w, "%s, for example %s: %s\n", wording.Count(reason.Count, "SKU"), reason.SKU, WithLocalTimes(reason.Detail))
 		}
 	}
 	if r.PendingShards != nil {

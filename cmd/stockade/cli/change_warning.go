@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -19,10 +20,16 @@ type ChangeWarning string
 // NewChangeWarning joins warnings, each of which may be empty.
 func NewChangeWarning(texts ...string) ChangeWarning { return ChangeWarning(warnings.Join(texts...)) }
 
+// withNextStep returns the warning in local time, with the command that it calls for.
+func (warning ChangeWarning) withNextStep() string {
+	const remedy = warnings.ClearWaitlistRemedy
+	return strings.Replace(WithLocalTimes(string(warning)), remedy, remedy+" To do so, run: stockade sku clear-waitlist SKU", 1)
+}
+
 // Show prints the warning, if there is one.
 func (warning ChangeWarning) Show(w io.Writer) {
 	if warning != "" {
-		fmt.Fprintf(w, "Warning: %s\n", warning)
+		fmt.Fprintf(w, "Warning: %s\n", warning.withNextStep())
 	}
 }
 
@@ -30,7 +37,7 @@ func (warning ChangeWarning) Show(w io.Writer) {
 // returned error, because scripts parse standard error as one problem document.
 func (warning ChangeWarning) Report(cmd *cobra.Command, err error) error {
 	if err != nil && warning != "" {
-		return fmt.Errorf("%w (warning: %s)", err, warning)
+		return fmt.Errorf("%w (warning: %s)", err, warning.withNextStep())
 	}
 	warning.Show(cmd.ErrOrStderr())
 	return err

@@ -21,7 +21,7 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// errorTranslator formats API errors for the user of one command. It shows the server's text unchanged, and adds the
+// errorTranslator formats API errors for the user of one command. It shows the server's summary, and adds the
 // command's flags and arguments.
 type errorTranslator struct {
 	flags *pflag.FlagSet
@@ -53,8 +53,28 @@ func (t errorTranslator) formatProblem(p *admin.Problem) string {
 	if t.generatedIdempotencyKey != "" {
 		advice = t.retryAdvice()
 	}
-	return WithAdvice(p.OneLine(t.flagOrArgumentName), advice)
+	return WithAdvice(WithAdvice(p.OneLine(t.flagOrArgumentName), t.nextStep(p)), advice)
 }
+
+// nextStep returns the command's counterpart of the API's advice that a summary omits, or "".
+func (t errorTranslator) nextStep(p *admin.Problem) string {
+	hasOwnKey := t.flags.Changed("idempotency-key")
+	switch {
+	case p.Summary == "" || t.generatedIdempotencyKey != "":
+		return ""
+	case p.Code == problems.UnknownOutcome && hasOwnKey:
+		return "run the command again with the same --idempotency-key"
+	case p.Code == problems.UnknownOutcome:
+		return "check the result before you run the command again"
+	case hasOwnKey && advisesNewKey.MatchString(p.Advice()):
+		return "for a new request, pass a new --idempotency-key"
+	case p.Code == api.ObjectionInterruptedDraw:
+		return "for a new draw, first run: stockade sku set --sale-starts-at TIME SKU"
+	}
+	return ""
+}
+
+var advisesNewKey = regexp.MustCompile(`new (key|Idempotency-Key)`)
 
 // FormatAdvice returns the flags that a hint names or, without a hint, the advice for an error code. It returns "" if
 // there is neither.

@@ -14,6 +14,7 @@ import (
 	"stockade/cmd/stockade/reentry/missing"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/httpapi/problems"
 )
 
 // keyPrefix starts each idempotency key. The rest of a key comes from the source.
@@ -125,7 +126,7 @@ func (r *run) checkSalesAreStopped(ctx context.Context) error {
 
 // addRejection lists a line that the cluster has rejected. The description of the line says what was attempted.
 func (r *run) addRejection(line missing.Listed, rejection *api.Problem) {
-	line.Description += ": " + rejection.Detail
+	line.Description += ": " + problems.SummaryOf(rejection)
 	for _, field := range rejection.Errors {
 		if field.Detail != rejection.Detail {
 			line.Description += fmt.Sprintf(" (%s %s)", admin.APIFieldName(field), field.Detail)

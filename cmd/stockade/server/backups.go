@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"time"
 
 	"stockade/raftfsm"
@@ -33,9 +34,9 @@ func (b nodeBackups) Restore(ctx context.Context, r io.Reader, requiresTokens bo
 	if header != nil && len(header.Tokens) > 0 && !requiresTokens {
 		_, _ = io.Copy(io.Discard, r) // A client that is still sending would miss the response.
 		return api.Restored{}, &problems.Error{
-			Code: problems.BackupSettingsMismatch,
-			Detail: "nothing was restored, because the backup's cluster had API tokens, and anyone could use this cluster: " +
-				`run "stockade token create NAME --role admin", and restore the backup with that token`,
+			Code:   problems.BackupSettingsMismatch,
+			Detail: "nothing was restored, because the backup's cluster had API tokens, and anyone could use this cluster",
+			Advice: `: run "stockade token create NAME --role admin", and restore the backup with that token`,
 		}
 	}
 	done, err := b.node.Restore(ctx, r)
@@ -71,6 +72,10 @@ func toBackupProblem(err error) error {
 		code = problems.BackupSettingsMismatch
 	case errors.Is(err, backup.ErrClusterNotEmpty):
 		code = problems.ClusterNotEmpty
+	}
+	if advised, ok := errors.AsType[*backup.AdvisedError](err); ok {
+		advice := ": " + advised.Advice
+		return &problems.Error{Code: code, Detail: strings.Replace(err.Error(), advice, "", 1), Advice: advice}
 	}
 	return &problems.Error{Code: code, Detail: err.Error()}
 }

@@ -79,7 +79,7 @@ func newDataServer(l net.Listener, sec *portSecurity, isNode bool) *httpServer {
 
 // newAdminServer creates the server of the admin port, which uses net/http.
 func newAdminServer(l net.Listener, sec *portSecurity) *httpServer {
-	g := new(startupGate)
+	g := &startupGate{isAdminPort: true}
 	server := newHTTPServerWithTimeouts(g, adminWriteTimeout, sec.log)
 	const name = "ops"
 	secure := func(l net.Listener) net.Listener { return sec.wrapHTTPListener(name, l, func() bool { return true }) }

@@ -15,7 +15,8 @@ import (
 // startupGate is an HTTP handler that responds with "not ready" until open is called. It lets a port listen
 // before the API exists, because a new node may have to wait for other nodes. It is safe for concurrent use.
 type startupGate struct {
-	handler atomic.Pointer[http.Handler]
+	handler     atomic.Pointer[http.Handler]
+	isAdminPort bool
 }
 
 // open makes the gate pass all requests to h.
@@ -58,6 +59,7 @@ func (g *startupGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Retry-After", "1")
 	w.Header().Set(api.HeaderNodeStarting, "true")
 	w.WriteHeader(http.StatusServiceUnavailable)
+	starting := &problems.Error{Code: problems.NotReady, Detail: "the node is still starting. Retry shortly"}
 	// A write error means that the client has disconnected.
-	_ = json.NewEncoder(w).Encode(problems.New(problems.NotReady, "The node is still starting. Retry shortly."))
+	_ = json.NewEncoder(w).Encode(problems.Describe(starting, problems.Origin{WantsSummary: g.isAdminPort}))
 }

@@ -13,8 +13,11 @@ const FIELD = new RegExp(`(.+?) was ${VALUE}, is now ${VALUE}, and is ${VALUE} i
 
 const WORDS = new Map([['true', 'Yes'], ['false', 'No'], ['empty', 'None']]);
 
+// fieldNamed returns the policy field that the sentence names by its label, if any.
+const fieldNamed = (/** @type {string} */ name) => POLICY_FIELDS.find(({label}) => name === `“${label}”`);
+
 function describeValue(/** @type {string} */ name, /** @type {string} */ value) {
-  const field = POLICY_FIELDS.find((candidate) => candidate.name === name);
+  const field = fieldNamed(name);
   if (field?.kind === 'limit' && ['0', 'empty'].includes(value)) return 'No limit';
   const quoted = value.match(/^"(.*)"$/)?.[1]?.replace(/\\(["\\])/g, '$1');
   if (quoted === undefined) return WORDS.get(value) ?? value;
@@ -24,7 +27,8 @@ function describeValue(/** @type {string} */ name, /** @type {string} */ value) 
 // conflictRows returns a row of the table for each field. A sentence with another form is shown as it is.
 function conflictRows(/** @type {string} */ sku, /** @type {string} */ detail) {
   const fields = detail.replace(`SKU ${sku} has changed since the export: `, '');
-  const rows = [...fields.matchAll(FIELD)].map(([, name = '', ...values]) => [sku, settingLabel(name), ...values.map((value) => describeValue(name, value))]);
+  const rows = [...fields.matchAll(FIELD)].map(([, name = '', ...values]) =>
+    [sku, fieldNamed(name)?.inputLabel ?? settingLabel(name), ...values.map((value) => describeValue(name, value))]);
   return rows.length > 0 ? rows : [[sku, detail, '', '', '']];
 }
 

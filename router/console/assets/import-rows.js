@@ -4,13 +4,11 @@ import {pagedTable} from './paged-table.js';
 import {rulesInWords} from './policy.js';
 import {POLICY_FIELDS} from './policy-fields.js';
 import {ask, attempt, count, download, el, isTracked, units} from './ui.js';
-import {withoutOverride} from './wording.js';
 import {writeWorkbook} from './workbook.js';
 
 /**
  * @typedef {object} Problem
  * @property {string} detail
- * @property {{column?: string, pointer?: string, detail: string}[]} [errors]
  * @property {{code: string, detail: string}[]} [objections]
  */
 /**
@@ -49,19 +47,10 @@ function describeMember(/** @type {[string, unknown]} */ [member, value]) {
   return `${label}: ${typeof value === 'string' ? value : JSON.stringify(value)}`;
 }
 
-function describeProblem(/** @type {Problem} */ {detail, errors = []}) {
-  if (errors.length === 0) return withoutOverride(detail);
-  const subjectOf = (/** @type {{column?: string, pointer?: string}} */ {column, pointer}) => {
-    if (column) return `Column ${column}`;
-    return pointer ? `“${settingLabel(pointer.slice(1))}”` : 'The line';
-  };
-  return errors.map((error) => `${subjectOf(error)} ${error.detail}.`).join(' ');
-}
-
 /** @returns {Row} */
 function rowOf(/** @type {Result} */ {line, sku = '', outcome, before = 0, after = 0, shortfall, rules, problem, warning}) {
   const row = {line, sku, status: STATUSES.get(outcome) ?? 'Unchanged'};
-  if (problem) return {...row, details: describeProblem(problem)};
+  if (problem) return {...row, details: problem.detail};
   const details = [describeRules(rules), shortfall && `Shortfall of ${units(shortfall)}`, warning?.detail].filter(Boolean).join(' · ');
   if (outcome !== 'created') return {...row, before, after, details};
   return {...row, after: isTracked(rules) ? Math.max(0, after) : undefined, details};

@@ -24,7 +24,7 @@ function describeResult(/** @type {DryRun} */ dryRun, /** @type {string} */ orde
 // describePreview returns the element for the result of a dry run.
 function describePreview(/** @type {DryRun} */ dryRun) {
   const {shipments} = dryRun;
-  const warning = shippedUnits(dryRun) > 0 && (describeIncluded(dryRun) || dryRun.warning); // The server's warning about a count has UTC times.
+  const warning = shippedUnits(dryRun) > 0 && (describeIncluded(dryRun) || dryRun.warning);
   const notice = warning ? el('p.notice.warning', {}, warning) : null;
   if (shipments) return el('div.caution', {}, notice, shipmentTable(shipments, 'Resulting stock'));
   return notice ?? el('p.notice', {}, 'No stock will change, because no sold units are on hand.');

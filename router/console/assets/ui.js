@@ -1,5 +1,6 @@
 // What all pages share: elements, numbers and times as text, and requests.
 import {serverNow} from './server-clock.js';
+import {prepareMessages} from './server-texts.js';
 import {fieldLabel, withAdvice} from './wording.js';
 
 // el makes an element: el('p.note', {title: 'x', onclick: f}, 'text', child).
@@ -149,6 +150,8 @@ function lostResponse(isWrite, cause) {
   return Object.assign(new Error(message, {cause}), {isOutcomeUnknown: isWrite});
 }
 
+const withShownMessages = (response) => prepareMessages(response, when);
+
 // mayBeTemporary reports whether a status is one with which a server or a proxy gives up on a valid request.
 const mayBeTemporary = (status) => status === 408 || status === 429 || status >= 500;
 
@@ -167,7 +170,7 @@ export async function request(method, path, {body, headers = {}, signal} = {}) {
     const answer = await fetch(path, {method, headers: all, signal, body: typeof body === 'object' && !(body instanceof Blob) ? JSON.stringify(body) : body}).catch(throwLost);
     if (answer.ok) {
       const readJSON = answer.json.bind(answer);
-      return Object.assign(answer, {json: () => readJSON().catch(throwLost)}); // The body can still break off.
+      return Object.assign(answer, {json: () => readJSON().then(withShownMessages, throwLost)}); // The body can still break off.
     }
     const no = await refusal(answer).catch(throwLost);
     if (isWrite && !no.code && mayBeTemporary(answer.status)) throwLost(); // A proxy may have forwarded the request.
@@ -193,14 +196,15 @@ export class Refusal extends Error {}
 async function refusal(answer) {
   const text = await answer.text();
   let problem = {};
-  try { problem = JSON.parse(text); } catch { /* a demo's or a proxy's plain text */ }
+  try { problem = withShownMessages(JSON.parse(text)); } catch { /* a demo's or a proxy's plain text */ }
   return Object.assign(new Refusal(sentence(problem) ?? (text.trim() || `The request failed with HTTP status ${answer.status}.`)), {code: problem.code, problem});
 }
 
-// sentence is what a problem says: what is wrong with each field, or else its detail.
+// sentence is what a problem says: what is wrong with each field that the user has filled in, or else its summary.
 export function sentence(problem) {
-  const subject = (e) => (problem.reading ? 'The file' : fieldLabel(e.pointer ?? e.parameter ?? e.header));
-  const fields = (problem.errors ?? []).map((e) => `${subject(e)} ${e.detail}.`.trim());
+  const subject = (e) => (problem.reading ? 'The file' : fieldLabel(e.pointer ?? e.parameter));
+  const errors = problem.code === 'invalid-request' ? problem.errors ?? [] : [];
+  const fields = errors.filter((e) => !e.header).map((e) => `${subject(e)} ${e.detail}.`.trim());
   const message = fields.length ? fields.join(' ') : problem.detail;
   if (!message) return problem.title;
   return withAdvice(message, problem);
@@ -212,7 +216,7 @@ export async function* lines(/** @type {Response} */ answer) {
   for (let rest = '', part = await reader.read(); !part.done; part = await reader.read()) {
     const all = (rest + part.value).split('\n');
     rest = all.pop();
-    yield* all.filter(Boolean).map((line) => JSON.parse(line.replace(/^data: /, '')));
+    yield* all.filter(Boolean).map((line) => withShownMessages(JSON.parse(line.replace(/^data: /, ''))));
   }
 }
 

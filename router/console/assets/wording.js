@@ -1,4 +1,4 @@
-// The console's names for the API's fields and options. The console shows the API's messages, and adds these
+// The console's names for the API's fields and options. The console shows the server's summaries, and adds these
 // names from the structured parts of an error.
 import {POLICY_LABELS} from './policy-fields.js';
 
@@ -21,6 +21,7 @@ const LABELS = new Map(Object.entries({
   reference: 'Reason',
   shipped: 'Orders paid before',
   sku: 'SKU',
+  sold_before: 'Orders paid before',
 }));
 
 const FILE_SETTINGS = '“File settings”';

@@ -69,10 +69,13 @@ func defineObjection(code, title, what, do string) definition {
 
 // ForObjections returns the problem for all objections of a request. It has the code of the first one.
 func ForObjections(objections []api.Objection) *api.Problem {
-	var codes, details []string
+	var codes, details, advice []string
 	var options []api.HintOption
 	for _, objection := range objections {
 		details = append(details, objection.Detail)
+		if objection.Code == api.ObjectionInterruptedDraw {
+			advice = append(advice, "For a new draw, first give the SKU of the draw a start in the future.")
+		}
 		for _, option := range cmp.Or(objection.Hint, api.NewHint("allow", objection.Code)).Options {
 			if option.Name == "allow" {
 				codes = append(codes, option.Value)
@@ -82,11 +85,11 @@ func ForObjections(objections []api.Objection) *api.Problem {
 		}
 	}
 	if allow := strings.Join(codes, ","); allow != "" {
-		details = append(details, "If the change is intended, allow "+allow+".")
+		advice = append(advice, "If the change is intended, allow "+allow+".")
 		options = append(options, api.HintOption{Name: "allow", Value: allow})
 	}
 	p := New(objections[0].Code, strings.Join(details, " "))
 	p.Objections = objections
 	p.Hint = &api.Hint{Options: options}
-	return p
+	return withAdvice(p, strings.Join(advice, " "))
 }

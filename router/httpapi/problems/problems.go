@@ -1,6 +1,6 @@
 // Package problems defines the error responses of the HTTP API, which are called problems as in RFC 9457.
 // problems.go, rejections.go and objections.go define the status and the texts of each error code. describe.go converts Go errors
-// into problems.
+// into problems, and summary.go words the summaries that problems have on the admin port.
 package problems
 
 import (
@@ -73,6 +73,12 @@ type definition struct {
 	adviceByOp     map[string]string
 	// adviceIfNoneLeftByOp takes precedence over adviceByOp if a request for fewer units cannot succeed either.
 	adviceIfNoneLeftByOp map[string]string
+
+	// These two fields word the summary on the admin port. Both have anyOp as their default. summaryTemplateByOp replaces
+	// detailTemplate, if that uses the API's terms or does not fit the operation. remedyByOp has the advice that holds in
+	// every interface.
+	summaryTemplateByOp map[string]string
+	remedyByOp          map[string]string
 
 	hintByOp map[string]*api.Hint // The options that the detail refers to, by operation.
 }

@@ -70,10 +70,10 @@ func TestEveryRejection(t *testing.T) {
 
 // TestPolicyChangesAdviseALowerSafetyStock covers the operations that can lack units only because of the safety stock.
 func TestPolicyChangesAdviseALowerSafetyStock(t *testing.T) {
-	rejection := &router.Rejection{Code: allocator.CodeTooFewAvailableToRemove, SKU: "demo", Requested: 3, Available: 2}
-	for _, op := range []string{"put_sku", "patch_sku", "import_skus"} {
-		if p := Describe(rejection, Origin{Op: op}); !strings.Contains(p.Detail, lowerSafetyStockAdvice) {
-			t.Errorf("the detail for %s is %q, want it to contain %q", op, p.Detail, lowerSafetyStockAdvice)
+	rejection := &router.Rejection{Code: allocator.CodeTooFewAvailableToRemove, SKU: "demo", Requested: 3, Available: 2, IsForSafetyStock: true}
+	for _, op := range []string{"put_sku", "patch_sku", "import_skus", "change_skus"} {
+		if p := Describe(rejection, Origin{Op: op, WantsSummary: true}); !strings.HasSuffix(p.Summary, lowerSafetyStockRemedy) {
+			t.Errorf("the summary for %s is %q, want it to end with %q", op, p.Summary, lowerSafetyStockRemedy)
 		}
 	}
 }
@@ -144,7 +144,7 @@ func TestAdviceFitsTheOperation(t *testing.T) {
 		{allocator.CodeTooFewAvailableToRemove, "adjust", "same idempotency key", "new"},
 		{allocator.CodeTooFewAvailableToRemove, "move", "new Idempotency-Key", "same"},
 	} {
-		detail := Describe(&router.Rejection{Code: tc.code, SKU: "demo"}, Origin{Op: tc.op}).Detail
+		detail := Describe(&router.Rejection{Code: tc.code, SKU: "demo"}, Origin{Op: tc.op, WantsSummary: tc.op == "delete_sku"}).Detail
 		if !strings.Contains(detail, tc.want) || strings.Contains(detail, tc.unwanted) {
 			t.Errorf("%s for %s: got %q, want %q and no %q", tc.code, tc.op, detail, tc.want, tc.unwanted)
 		}

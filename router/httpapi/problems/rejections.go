@@ -2,6 +2,7 @@ package problems
 
 import (
 	"net/http"
+	"strings"
 
 	"stockade/allocator"
 	"stockade/router/api"
@@ -20,19 +21,25 @@ const lateConfirmAdvice = "If the buyer has already paid, void or refund the pay
 // These texts are used by several definitions, or outside the definitions.
 const (
 	perReservationLimitDetail = "SKU {sku} has a limit of {limit} per reservation, but the request is for {requested}. Request fewer units."
-	bundleConversionDetail    = "Cannot convert SKU {sku} to or from a bundle, because its stock records would become invalid. Create a SKU with a different name."
+	bundleConversionTemplate  = "Cannot convert SKU {sku} to or from a bundle, because its stock records would become invalid."
+	bundleConversionRemedy    = "Create a SKU with a different name."
 	useNewKeyAdvice           = "Use a new key for a new request. To retry the original request, send exactly the same body."
 	reusedMovementKeyAdvice   = useNewKeyAdvice + " To correct the quantity of the original request, use /adjust for the difference."
 	badTokenSignatureDetail   = "The purchase token is not valid for this request. It is damaged, or was issued for another buyer, for another SKU or by another cluster. Create a token with this request's buyer_id."
-	rejectedPutKeyAdvice      = " If the request had an idempotency key, use a new key."
-	lowerSafetyStockAdvice    = "Set a lower safety stock, or retry when more units are available."
-	skuChangedDetail          = "SKU {sku} has changed since you read it. Reload the SKU, and repeat your change on the new version."
-	skuExistsDetail           = "SKU {sku} already exists and was not changed. Choose another name, or edit the policy of the existing SKU."
-	trackingFixedAdvice       = "Omit tracked to keep the current value. To change the value, delete the SKU and create it again."
+	rejectedPutKeyAdvice      = "If the request had an idempotency key, use a new key."
+	safetyStockTemplate       = "SKU {sku} has too few available units for this safety stock: {requested} more needed, {available} available."
+	lowerSafetyStockRemedy    = "Set a lower safety stock, or restock the SKU first."
+	skuChangedTemplate        = "SKU {sku} has changed since you read it."
+	skuChangedRemedy          = "Reload the SKU, and repeat your change on the new version."
+	skuExistsTemplate         = "SKU {sku} already exists and was not changed."
+	skuExistsRemedy           = "Choose another name, or edit the policy of the existing SKU."
+	unknownSKURemedy          = "Check the spelling (SKUs are case-sensitive), or create the SKU first."
+	untrackedSKURemedy        = "Omit this SKU from stock changes. To track its stock, delete the SKU and create it again."
+	oldCountRemedy            = "Count the units again, and submit the count within three days."
+	openReservationsSummary   = "A buyer's personal data cannot be erased while the buyer has open reservations, including waitlist entries."
 	rejectedRestockAdvice     = "Fix the cause, and retry with the same key and happened_at. Do not use a new key, and do not restock the units yourself."
 	awaitTurnAdvice           = "Retry at that time, unless the buyer's availability says that the sale has ended. Calling earlier or more often does not change the turn. A request without buyer_id gets the last turn."
 	awaitTurnWithNewKeyAdvice = "The reservation is unchanged. Retry at that time with a new Idempotency-Key, unless the buyer's availability says that the sale has ended."
-	reenterShortageAdvice     = "Repeat the missing restocks and returns, and then retry with the same key."
 	canceledOrderAdvice       = "Do not send the goods. If they have left the warehouse, recall them, or remove their units with /adjust on the admin port."
 	restockInsteadAdvice      = "If the returned units can be sold again, add them with /restock on the admin port."
 	lateReturnAdvice          = "If the units never left the warehouse and the order has been purged, they are still committed, so first report their shipment. " + restockInsteadAdvice
@@ -56,7 +63,15 @@ var rejectionDefinitions = []definition{
 			anyOp:     useNewKeyAdvice,
 			"reserve": useNewKeyAdvice + " To modify the existing reservation, use /change.",
 			"restock": reusedMovementKeyAdvice, "adjust": reusedMovementKeyAdvice,
-			"reenter": "Compare that reservation with the order. Another key would enter the order a second time.",
+		},
+		summaryTemplateByOp: map[string]string{
+			anyOp:         "The key of this request was already used for a different request.",
+			"reenter":     "The key of this order already created reservation {reservation} (status: {status}).",
+			"change_skus": "SKU {sku} has already received an older change with the same ID.",
+		},
+		remedyByOp: map[string]string{
+			"reenter":     "Compare that reservation with the order. Another key would enter the order a second time.",
+			"change_skus": "Start a new change.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusUnprocessableEntity,
@@ -73,6 +88,7 @@ var rejectionDefinitions = []definition{
 			anyOp:    "Check your own records for an earlier request with this key. If you still need to send this request, use a new key.",
 			"change": "Keys of /change requests are kept for the retention period only. Read the reservation. If it still needs this change, use a new key.",
 		},
+		summaryTemplateByOp: map[string]string{anyOp: "The key of this request is too old for Stockade to know whether it was already used."},
 		Explanation: api.Explanation{
 			Status: http.StatusUnprocessableEntity,
 			Title:  "Idempotency key expired",
@@ -95,13 +111,15 @@ var rejectionDefinitions = []definition{
 		resultCode: allocator.CodeReservationNotFound,
 		kind:       api.KindRejected, // See unknownReservationIDProblem for the exception.
 		detailTemplateByOp: map[string]string{
-			"get_reservation": purgedDetail, "extend": purgedDetail, "change": purgedDetail, "release": purgedDetail, "cancel": purgedDetail, "exchange": purgedDetail,
+			"get_reservation": purgedDetail, "extend": purgedDetail, "change": purgedDetail, "cancel": purgedDetail, "exchange": purgedDetail,
 			"confirm":         purgedDetailPrefix + "It no longer reserves any units. Create a new reservation, or refund the payment.",
 			"ship":            purgedDetailPrefix + "If it was sold before the cluster was upgraded to format version 4, report the shipment with POST /v1/skus/SKU/ship on the admin port.",
 			"return":          purgedDetailPrefix + "If it was sold before the cluster was upgraded to format version 4, retry with its lines, an Idempotency-Key, and its buyer_id if it had one.",
 			"cancel_shipment": purgedDetailPrefix + restockInsteadAdvice,
 			"cancel_key":      "No reservation matches this key and buyer_id, or the reservation was purged after the retention period or lost in a restore from a backup. If the reserve request is still in flight, its reservation will expire automatically.",
 		},
+		summaryTemplateByOp: map[string]string{"release": strings.TrimSpace(purgedDetailPrefix)},
+		remedyByOp:          map[string]string{"release": "It no longer reserves any units."},
 		Explanation: api.Explanation{
 			Status: http.StatusNotFound,
 			Title:  "Reservation not found",
@@ -209,8 +227,9 @@ var rejectionDefinitions = []definition{
 		},
 	},
 	{
-		resultCode:     allocator.CodeKeyRequired,
-		detailTemplate: "This request has no idempotency key, and could be the retry of an earlier one, because the order has had a canceled shipment or a return.",
+		resultCode:          allocator.CodeKeyRequired,
+		detailTemplate:      "This request has no idempotency key, and could be the retry of an earlier one, because the order has had a canceled shipment or a return.",
+		summaryTemplateByOp: map[string]string{anyOp: "This request could be the retry of an earlier one, because the order has had a canceled shipment or a return."},
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Idempotency key required",
@@ -272,33 +291,38 @@ var rejectionDefinitions = []definition{
 	{
 		resultCode:     allocator.CodeSKUNotFound,
 		detailTemplate: "SKU {sku} does not exist.",
-		detailTemplateByOp: map[string]string{
-			"put_sku": "SKU {sku} does not exist. To create it, specify its stock on hand or its components, or make it untracked.",
-		},
 		hintByOp: map[string]*api.Hint{"put_sku": {Options: []api.HintOption{
 			{Name: "on_hand", Value: "UNITS"}, {Name: "components", Value: "COMPONENTS"}, {Name: "tracked", Value: "false"},
 		}}},
-		adviceByOp: map[string]string{
-			"delete_sku": "Check the spelling (SKUs are case-sensitive). The SKU may already have been deleted.",
+		remedyByOp: map[string]string{
+			anyOp:         unknownSKURemedy,
+			"put_sku":     "To create it, specify its stock on hand or its components, or make it untracked.",
+			"change_skus": "It may have been deleted.",
+			"delete_sku":  "Check the spelling (SKUs are case-sensitive). The SKU may already have been deleted.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusNotFound,
 			Title:  "SKU not found",
 			What:   "The SKU was never created, or it was deleted.",
-			Do:     "Check the spelling (SKUs are case-sensitive), or create the SKU first.",
+			Do:     unknownSKURemedy,
 		},
 	},
 	{
 		resultCode:     allocator.CodePreconditionFailed,
 		detailTemplate: "SKU {sku} has changed since you read it, or already exists.",
 		detailTemplateByOp: map[string]string{
-			"change":      "Reservation {reservation} has changed since you read it. Read it again, and retry with the new ETag and a new Idempotency-Key.",
-			"confirm":     "Reservation {reservation} has changed since you read it, and was not confirmed. Read it again and compare it with what the buyer paid for. Use /change if they differ.",
-			"put_sku":     skuChangedDetail + rejectedPutKeyAdvice,
-			"patch_sku":   skuChangedDetail,
-			"delete_sku":  skuChangedDetail,
-			"import_skus": "SKU {sku} was changed by another request during the import. Import the file again.",
+			"change":  "Reservation {reservation} has changed since you read it. Read it again, and retry with the new ETag and a new Idempotency-Key.",
+			"confirm": "Reservation {reservation} has changed since you read it, and was not confirmed. Read it again and compare it with what the buyer paid for. Use /change if they differ.",
 		},
+		summaryTemplateByOp: map[string]string{
+			"put_sku": skuChangedTemplate, "patch_sku": skuChangedTemplate, "delete_sku": skuChangedTemplate,
+			"import_skus": "SKU {sku} was changed by another request during the import.",
+		},
+		remedyByOp: map[string]string{
+			"put_sku": skuChangedRemedy, "patch_sku": skuChangedRemedy, "delete_sku": skuChangedRemedy,
+			"import_skus": "Import the file again.",
+		},
+		adviceByOp: map[string]string{"put_sku": rejectedPutKeyAdvice},
 		Explanation: api.Explanation{
 			Status: http.StatusPreconditionFailed,
 			Title:  "Precondition failed",
@@ -313,18 +337,20 @@ var rejectionDefinitions = []definition{
 			"join_waitlist": "It never sells out, so reserve it instead.",
 			"return":        "Set restock_sku to a tracked SKU, or omit it.",
 		},
+		remedyByOp: map[string]string{anyOp: untrackedSKURemedy},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "SKU is untracked",
 			What:   "The SKU was created with tracked set to false, so it has no stock and never sells out. You cannot restock, adjust or count it, move units from or to it, or join its waitlist.",
-			Do:     "Omit this SKU from stock changes. To track its stock, delete the SKU and create it again.",
+			Do:     untrackedSKURemedy,
 		},
 	},
 	{
-		resultCode:     allocator.CodeBookedTooHigh,
-		fieldPointer:   "/booked",
-		detailTemplate: "booked is {requested}, but the book inventory of SKU {sku} never exceeded {limit}.",
-		adviceByOp:     map[string]string{"import_skus": "Export the SKU, and count again."},
+		resultCode:          allocator.CodeBookedTooHigh,
+		fieldPointer:        "/booked",
+		detailTemplate:      "booked is {requested}, but the book inventory of SKU {sku} never exceeded {limit}.",
+		summaryTemplateByOp: map[string]string{anyOp: "The count assumes a book inventory of {requested}, but that of SKU {sku} never exceeded {limit}."},
+		remedyByOp:          map[string]string{"import_skus": "Export the SKU, and count again."},
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
 			Title:  "Book inventory too high",
@@ -335,21 +361,21 @@ var rejectionDefinitions = []definition{
 	{
 		resultCode:     allocator.CodeCountTooOld,
 		detailTemplate: "SKU {sku} was counted too long ago for the count to be applied.",
+		remedyByOp:     map[string]string{anyOp: oldCountRemedy},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Inventory count too old",
 			What:   "To apply a count, Stockade needs the times of all stock movements since counted_at. It keeps those times for three days, and counted_at is too long ago.",
-			Do:     "Count the units again, and submit the count within three days.",
+			Do:     oldCountRemedy,
 		},
 	},
 	{
-		resultCode:     allocator.CodeSKUExists,
-		detailTemplate: "SKU {sku} already exists, and the stock on hand can be set only when a SKU is created.",
-		detailTemplateByOp: map[string]string{
-			"import_skus": "SKU {sku} already exists and was not changed. To change existing SKUs, import the file as a restock if it lists received units, or as an inventory count if it lists all units on hand. You can also choose to update their policies.",
-		},
-		adviceByOp: map[string]string{
-			"put_sku": "To update the policy, omit the stock. To change the stock, record a restock or an inventory count.",
+		resultCode:          allocator.CodeSKUExists,
+		detailTemplate:      "SKU {sku} already exists, and the stock on hand can be set only when a SKU is created.",
+		summaryTemplateByOp: map[string]string{"import_skus": skuExistsTemplate},
+		remedyByOp: map[string]string{
+			"import_skus": "To change existing SKUs, import the file as a restock if it lists received units, or as an inventory count if it lists all units on hand. You can also choose to update their policies.",
+			"put_sku":     "To update the policy, omit the stock. To change the stock, record a restock or an inventory count.",
 		},
 		hintByOp: map[string]*api.Hint{"import_skus": {Options: []api.HintOption{
 			{Name: "existing", Value: "policy"}, {Name: "existing", Value: "count"}, {Name: "existing", Value: "policy,count"},
@@ -366,22 +392,24 @@ var rejectionDefinitions = []definition{
 		resultCode:     allocator.CodeTrackingFixed,
 		detailTemplate: "Cannot change whether SKU {sku} is tracked, because that is fixed when a SKU is created.",
 		adviceByOp: map[string]string{
-			anyOp:         trackingFixedAdvice,
-			"put_sku":     trackingFixedAdvice + rejectedPutKeyAdvice,
-			"patch_sku":   trackingFixedAdvice + rejectedPutKeyAdvice,
+			"put_sku":   "To keep it, omit tracked. " + rejectedPutKeyAdvice,
+			"patch_sku": "To keep it, omit tracked. " + rejectedPutKeyAdvice,
+		},
+		remedyByOp: map[string]string{
+			anyOp:         "To change the value, delete the SKU and create it again.",
 			"import_skus": "Leave that column empty to keep the current value. To change the value, delete the SKU and import it again.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Tracking cannot be changed",
 			What:   "The request would change the tracked field of an existing SKU. The value is fixed when the SKU is created.",
-			Do:     trackingFixedAdvice,
+			Do:     "Omit tracked to keep the current value. To change the value, delete the SKU and create it again.",
 		},
 	},
 	{
 		resultCode:     allocator.CodeSKUOnSale,
 		detailTemplate: "Cannot delete SKU {sku} while it is on sale.",
-		adviceByOp:     map[string]string{anyOp: "Pause it, wait until its open reservations have ended, and then delete it."},
+		remedyByOp:     map[string]string{anyOp: "Pause it, wait until its open reservations have ended, and then delete it."},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "SKU still on sale",
@@ -390,9 +418,10 @@ var rejectionDefinitions = []definition{
 		},
 	},
 	{
-		resultCode:     allocator.CodeTokenRequired,
-		kind:           api.KindRejected, // A purchase token belongs to one order, unlike an API token.
-		detailTemplate: "The request has no valid purchase token for SKU {sku}. Send an unexpired token for this buyer as the Idempotency-Key. The token must be for this SKU or its limit_group.",
+		resultCode:          allocator.CodeTokenRequired,
+		kind:                api.KindRejected, // A purchase token belongs to one order, unlike an API token.
+		detailTemplate:      "The request has no valid purchase token for SKU {sku}. Send an unexpired token for this buyer as the Idempotency-Key. The token must be for this SKU or its limit_group.",
+		summaryTemplateByOp: map[string]string{anyOp: "The request has no valid purchase token for SKU {sku}."},
 		detailTemplateByOp: map[string]string{
 			"change":   "SKU {sku} requires a purchase token, and this reservation was not created with a token for its limit_group. Create a separate reservation for it.",
 			"exchange": "SKU {sku} requires a purchase token, so it cannot be added in an ordinary exchange. To exchange a unit for another of the same limit_group, set within_limit_group.",
@@ -405,9 +434,10 @@ var rejectionDefinitions = []definition{
 		},
 	},
 	{
-		resultCode:     allocator.CodeBuyerRequired,
-		fieldPointer:   "/buyer_id",
-		detailTemplate: "SKU {sku} can be reserved only with a buyer_id.",
+		resultCode:          allocator.CodeBuyerRequired,
+		fieldPointer:        "/buyer_id",
+		detailTemplate:      "SKU {sku} can be reserved only with a buyer_id.",
+		summaryTemplateByOp: map[string]string{anyOp: "SKU {sku} can be reserved only with a buyer ID."},
 		detailTemplateByOp: map[string]string{
 			"exchange": "SKU {sku} requires a buyer_id, but this reservation has none. Without a buyer, an exchange cannot add a SKU with buyer_required, add more limited units than it removes, or exceed a per-buyer limit. Create a separate reservation for this SKU. To exchange a unit for another of the same limit_group, set within_limit_group and use a new Idempotency-Key.",
 			"change":   "SKU {sku} requires a buyer_id, but this reservation has none. Create a separate reservation for it with a buyer_id, such as a guest's session ID.",
@@ -452,6 +482,7 @@ var rejectionDefinitions = []definition{
 			"reserve": perReservationLimitDetail, "join_waitlist": perReservationLimitDetail, "change": perReservationLimitDetail, "exchange": perReservationLimitDetail,
 		},
 		adviceByOp: map[string]string{anyOp: "Use a smaller quantity."},
+		remedyByOp: map[string]string{anyOp: "Use a smaller quantity."},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Quantity limit exceeded",
@@ -460,9 +491,10 @@ var rejectionDefinitions = []definition{
 		},
 	},
 	{
-		resultCode:     allocator.CodeTTLLimitExceeded,
-		fieldPointer:   "/ttl_seconds",
-		detailTemplate: "SKU {sku} limits ttl_seconds to {limit}, but the request is for {requested}.",
+		resultCode:          allocator.CodeTTLLimitExceeded,
+		fieldPointer:        "/ttl_seconds",
+		detailTemplate:      "SKU {sku} limits ttl_seconds to {limit}, but the request is for {requested}.",
+		summaryTemplateByOp: map[string]string{anyOp: "SKU {sku} limits reservations to {limit} seconds, but the request is for {requested}."},
 		detailTemplateByOp: map[string]string{
 			"change": "SKU {sku} limits ttl_seconds to {limit}, but the reservation would last another {requested} seconds. Request a shorter TTL, or create a separate reservation for this SKU.",
 		},
@@ -481,6 +513,7 @@ var rejectionDefinitions = []definition{
 			"change":   "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The change needs {requested} more, but the limit allows {available}. The reservation is unchanged. Keep the cart within the limit or cancel the buyer's other reservations, and retry with a new Idempotency-Key.",
 			"confirm":  "The reservation expired, and confirming it now would exceed the per-buyer limit of {limit} for SKU {sku}. It needs {requested}, but this buyer can get only {available} more.",
 		},
+		summaryTemplateByOp:  map[string]string{anyOp: "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit group. This buyer can reserve {available} more, but the request is for {requested}."},
 		adviceIfNoneLeftByOp: map[string]string{anyOp: "If the buyer has an open reservation or waitlist entry, use or cancel it."},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
@@ -490,8 +523,9 @@ var rejectionDefinitions = []definition{
 		},
 	},
 	{
-		resultCode:     allocator.CodeBuyerCountedElsewhere,
-		detailTemplate: "SKU {sku} has max_per_buyer. The buyer's units are counted in another shard than the one that stores this reservation, because its buyer_id changes or was changed, or because more shards were activated after it was created. Create a separate reservation for this SKU.",
+		resultCode:          allocator.CodeBuyerCountedElsewhere,
+		detailTemplate:      "SKU {sku} has max_per_buyer. The buyer's units are counted in another shard than the one that stores this reservation, because its buyer_id changes or was changed, or because more shards were activated after it was created. Create a separate reservation for this SKU.",
+		summaryTemplateByOp: map[string]string{anyOp: "The buyer's units of SKU {sku} are counted in another shard than the one that stores this reservation."},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Per-buyer limit tracked in another shard",
@@ -510,12 +544,14 @@ var rejectionDefinitions = []definition{
 		},
 	},
 	{
-		resultCode:     allocator.CodeSKUHasComponents,
-		detailTemplate: "SKU {sku} is a bundle and has no stock of its own.",
-		detailTemplateByOp: map[string]string{
-			"put_sku": bundleConversionDetail, "patch_sku": bundleConversionDetail,
+		resultCode:          allocator.CodeSKUHasComponents,
+		detailTemplate:      "SKU {sku} is a bundle and has no stock of its own.",
+		summaryTemplateByOp: map[string]string{"put_sku": bundleConversionTemplate, "patch_sku": bundleConversionTemplate},
+		remedyByOp: map[string]string{
+			anyOp:     "Change the stock of its components instead.",
+			"put_sku": bundleConversionRemedy, "patch_sku": bundleConversionRemedy,
+			"import_skus": "Change the stock of its components instead. An import cannot convert an existing SKU to or from a bundle.",
 		},
-		adviceByOp: map[string]string{"import_skus": "Change the stock of its components instead. An import cannot convert an existing SKU to or from a bundle."},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "SKU is a bundle",
@@ -531,8 +567,9 @@ var rejectionDefinitions = []definition{
 			"change":   "Not enough stock of SKU {sku} for the change: {requested} more needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
 		},
 		// A shard rejects without counting the open reservations, so the advice cannot promise that units will return.
-		adviceByOp:           map[string]string{anyOp: "Request fewer units.", "reenter": reenterShortageAdvice},
-		adviceIfNoneLeftByOp: map[string]string{anyOp: "Check may_return in the SKU's availability.", "reenter": reenterShortageAdvice},
+		adviceByOp:           map[string]string{anyOp: "Request fewer units."},
+		adviceIfNoneLeftByOp: map[string]string{anyOp: "Check may_return in the SKU's availability."},
+		remedyByOp:           map[string]string{"reenter": "Repeat the missing restocks and returns, and then retry with the same key."},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Insufficient stock",
@@ -544,24 +581,27 @@ var rejectionDefinitions = []definition{
 	{
 		resultCode:     allocator.CodeTooFewAvailableToRemove,
 		detailTemplate: "Not enough available units of SKU {sku}: {requested} needed, {available} available. Reserved and committed units cannot be taken.",
-		detailTemplateByOp: map[string]string{
-			"delete_sku": "Cannot delete SKU {sku}: it still has reserved or committed units ({requested}). Release the open reservations or wait until they end, restock or return any pre-orders, and report all shipments, for example with POST /v1/skus/{sku}/ship on the admin port.",
+		summaryTemplateByOp: map[string]string{
+			"delete_sku":  "Cannot delete SKU {sku}: it still has reserved or committed units ({requested}).",
+			"change_skus": "SKU {sku} has too few available units: {requested} needed, {available} available.",
+		},
+		remedyByOp: map[string]string{
+			"delete_sku":  "Release the open reservations or wait until they end, restock or return any pre-orders, and report all shipments.",
+			"change_skus": "Use a smaller quantity. If you are recording lost units, select only this SKU, and choose to remove them even if too few are available.",
 		},
 		adviceByOp: map[string]string{
-			anyOp:         "Use a smaller quantity, or pause the SKU and wait until its open reservations end.",
-			"adjust":      "If the units are really gone, allow negative stock, which records the excess as a shortfall. Otherwise, remove fewer units, or pause the SKU and wait until its open reservations end. You can retry with the same idempotency key.",
-			"change_skus": "Use a smaller quantity, or wait until the open reservations end. To record a loss anyway, send delta with allow_negative.",
-			"move":        "If the units have already moved, add happened_at. Otherwise, move fewer units, or wait until more are available and retry with a new Idempotency-Key.",
-			"put_sku":     lowerSafetyStockAdvice + rejectedPutKeyAdvice,
-			"patch_sku":   lowerSafetyStockAdvice + rejectedPutKeyAdvice,
-			"import_skus": lowerSafetyStockAdvice,
+			anyOp:        "Use a smaller quantity, or pause the SKU and wait until its open reservations end.",
+			"adjust":     "If the units are really gone, allow negative stock, which records the excess as a shortfall. Otherwise, remove fewer units, or pause the SKU and wait until its open reservations end. You can retry with the same idempotency key.",
+			"delete_sku": "To report all shipments at once, use POST /v1/skus/SKU/ship on the admin port.",
+			"move":       "If the units have already moved, add happened_at. Otherwise, move fewer units, or wait until more are available and retry with a new Idempotency-Key.",
+			"put_sku":    rejectedPutKeyAdvice,
+			"patch_sku":  rejectedPutKeyAdvice,
 		},
 		adviceIfNoneLeftByOp: map[string]string{
-			"adjust":      "If the units are really gone, allow negative stock, which records them as a shortfall. Otherwise, pause the SKU and wait until its open reservations end. You can retry with the same idempotency key.",
-			"change_skus": "Wait until the open reservations end. To record a loss anyway, send delta with allow_negative.",
-			"move":        "If the units have already moved, add happened_at. Otherwise, wait until units are available, and retry with a new Idempotency-Key.",
+			"adjust": "If the units are really gone, allow negative stock, which records them as a shortfall. Otherwise, pause the SKU and wait until its open reservations end. You can retry with the same idempotency key.",
+			"move":   "If the units have already moved, add happened_at. Otherwise, wait until units are available, and retry with a new Idempotency-Key.",
 		},
-		hintByOp: map[string]*api.Hint{"adjust": api.NewHint("allow_negative", "true")},
+		hintByOp: map[string]*api.Hint{"adjust": api.NewHint("allow_negative", "true"), "move": api.NewHint("happened_at", "TIME")},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Units are reserved or committed",
@@ -570,11 +610,12 @@ var rejectionDefinitions = []definition{
 		},
 	},
 	{
-		resultCode: allocator.CodeBuyerHasOpenReservations,
+		resultCode:          allocator.CodeBuyerHasOpenReservations,
+		summaryTemplateByOp: map[string]string{anyOp: openReservationsSummary},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Buyer has open reservations",
-			What:   "A buyer's personal data cannot be erased while the buyer has open reservations, including waitlist entries.",
+			What:   openReservationsSummary,
 			Do:     "List them with GET /v1/reservations?buyer=BUYER_ID on the admin port. Confirm or cancel them, or wait until they expire.",
 		},
 	},

@@ -25,7 +25,7 @@ func uncheckedDrawsProblem(e *UncheckedDraws) *api.Problem {
 	if e.PausedSKUs > 0 {
 		detail += "Stockade has paused " + wording.Count(e.PausedSKUs, "SKU") + " with such a draw so far. "
 	}
-	p := New(ShardUnavailable, detail+"Retry later. To resume without this check, allow "+api.ObjectionInterruptedDraw+".")
+	p := withAdvice(New(ShardUnavailable, detail+"Retry later."), "To resume without this check, allow "+api.ObjectionInterruptedDraw+".")
 	p.Hint = api.NewHint("allow", api.ObjectionInterruptedDraw)
 	if u, ok := errors.AsType[*router.Unavailable](e.Cause); ok && !u.RejectedByRouter {
 		p.Shard = new(int(u.Shard))

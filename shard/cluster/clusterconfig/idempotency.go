@@ -52,8 +52,8 @@ func (c *Cluster) checkAndRecordRequest(change Change, next *Cluster) (*Cluster,
 	if c.HasApplied(change) {
 		rotatesLeader := change.Op == SetPreferredLeader && change.Node == "" // This change has an effect every time.
 		if hasEffect && !rotatesLeader {
-			return nil, Reject("a request with this Idempotency-Key was already applied, and a later request has " +
-				"overridden it: to make the change again, use a new key")
+			return nil, Reject("a request with the same key was already applied, and a later request has " +
+				"overridden it: to make the change again, use another key")
 		}
 		return c, nil
 	}

@@ -59,7 +59,7 @@ func (m *Manager) AnnounceRevision(ctx context.Context, ownAddress string, nodes
 // would remain valid after the migration.
 func (f *clusterFormation) handleChange(ctx context.Context, change Change) (response, error) {
 	if from, ok := ctx.Value(peerConnKey{}).(PeerConn); ok && change.Token.Name != "" && from.IsUnauthenticated() {
-		return response{}, Reject("node %s does not accept API token changes from a process without a certificate: send the request to a node or router that runs with --certs", f.self.ID)
+		return response{}, Reject("node %s does not accept API token changes from a process without a certificate: send the request to a node or router that has TLS certificates", f.self.ID)
 	}
 	t, err := f.changeHandler(ctx, change)
 	return response{helloMessage: helloMessage{Member: f.self}, Cluster: t.After, Previous: t.Before}, err

@@ -319,7 +319,8 @@ func showCluster(w io.Writer, c *api.Cluster) {
 
 func showProblems(w io.Writer, c *api.Cluster) {
 	for _, t := range diagnose.Findings(c) {
-		fmt.Fprintf(w, "\n%s%s\n  %s%s\n", t.What, cli.FormatSinceSentence(t.Since), t.Do, cli.FormatRemedy(t.Command, t.Nodes, t.Runbook))
+		fmt.Fprintf(w, "\n%s%s\n  %s%s\n", cli.WithLocalTimes(t.What), cli.FormatSinceSentence(t.Since),
+			cli.WithLocalTimes(t.Do), cli.FormatRemedy(t.Command, t.Nodes, t.Runbook))
 	}
 }
 

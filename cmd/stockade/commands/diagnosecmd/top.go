@@ -122,7 +122,7 @@ func (t *topView) show(m *api.Moment) {
 		}
 		fmt.Fprintf(&b, format+t.escapeSequence("K")+"\n", args...)
 	}
-	line("%s%s %s", t.bold(m.Health.What), cli.FormatSinceSentence(m.Health.Since), m.Health.Do)
+	line("%s%s %s", t.bold(cli.WithLocalTimes(m.Health.What)), cli.FormatSinceSentence(m.Health.Since), cli.WithLocalTimes(m.Health.Do))
 	if m.Health.Command != "" && !m.Demo {
 		line("%s", strings.TrimSpace(cli.FormatRemedy(m.Health.Command, m.Health.Nodes, m.Health.Runbook)))
 	}

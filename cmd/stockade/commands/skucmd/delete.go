@@ -75,7 +75,7 @@ func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (cli.Pre
 	}
 	cli.ChangeWarning(dryRun.Warning).Show(w)
 	if len(dryRun.Reasons) > 0 {
-		fmt.Fprintf(w, "The deletion will be rejected: %s\n", dryRun.Reasons[0].Detail)
+		fmt.Fprintf(w, "The deletion will be rejected: %s\n", cli.WithLocalTimes(dryRun.Reasons[0].Detail))
 		return cli.Preview{Document: s}, nil
 	}
 	return cli.Preview{Phrase: "delete " + args[0], Document: s, Objections: dryRun.Objections}, nil

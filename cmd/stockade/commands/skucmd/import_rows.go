@@ -14,7 +14,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
 	"stockade/router/api"
-	"stockade/router/imports"
+	"stockade/router/httpapi/problems"
 	"stockade/router/stockfile"
 )
 
@@ -78,9 +78,9 @@ func (im *importer) previewUploadedRows() (results []api.ImportResult, err error
 func formatRowResult(r *api.ImportResult) string {
 	switch {
 	case r.Outcome == api.ImportSkipped:
-		return "skipped. " + imports.DetailWithAllErrors(r.Problem)
+		return "skipped. " + cli.WithLocalTimes(problems.SummaryOf(r.Problem))
 	case r.Problem != nil:
-		return "rejected. " + imports.DetailWithAllErrors(r.Problem)
+		return "rejected. " + cli.WithLocalTimes(problems.SummaryOf(r.Problem))
 	case r.Outcome == api.ImportCreated:
 		return strings.TrimSuffix(fmt.Sprintf("new, %d on hand, %s", r.After, formatPolicyPatch(r.Rules)), ", ")
 	}

@@ -72,7 +72,7 @@ func showImportSummary(w io.Writer, s *api.ImportSummary, im *imports.Import) {
 		} else if r.Lines == "" {
 			location = wording.Count(r.Count, "omitted SKU")
 		}
-		fmt.Fprintf(w, "\n%s: %s\n", location, r.Detail)
+		fmt.Fprintf(w, "\n%s: %s\n", location, cli.WithLocalTimes(r.Detail))
 		if !r.MatchesFile { // A restock would add the units a second time.
 			showAdvice(w, r.Code, r.Hint)
 		}
@@ -131,7 +131,7 @@ func showImportWarnings(w io.Writer, warnings []api.ImportWarning) {
 		fmt.Fprintln(w)
 	}
 	for _, warning := range warnings {
-		fmt.Fprintf(w, "Warning: %s\n", warning.Detail)
+		fmt.Fprintf(w, "Warning: %s\n", cli.WithLocalTimes(warning.Detail))
 		showAdvice(w, warning.Code, warning.Hint)
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"stockade/internal/wording"
 	"stockade/router/api"
 	"stockade/router/policy"
-	"stockade/router/warnings"
 )
 
 // formatAvailable formats the available units of a SKU. A bundle of untracked SKUs is not marked as untracked, but
@@ -162,7 +161,7 @@ func showStockLevels(w io.Writer, sku *api.SKU) {
 	}
 	fmt.Fprintf(w, "book inventory\t%d\n", sku.Booked)
 	if sku.LastCountedAt != 0 {
-		fmt.Fprintf(w, "last counted\t%s (an earlier movement needs --happened-at)\n", warnings.FormatTime(sku.LastCountedAt, time.Local))
+		fmt.Fprintf(w, "last counted\t%s (an earlier movement needs --happened-at)\n", cli.FormatLocalTime(sku.LastCountedAt))
 	}
 }
 
