@@ -67,7 +67,7 @@ func (r *BulkRequest) Validate() (errs []FieldError) {
 		errs = append(errs, FieldAt("/allow_negative", "requires delta"))
 	}
 	if r.HappenedAt != 0 && r.Delta == 0 && r.SoldBefore == 0 {
-		errs = append(errs, FieldAt("/happened_at", "requires delta or sold_before"))
+		errs = append(errs, FieldAt("/happened_at", "requires a change of the stock or a shipment"))
 	}
 	return errs
 }

@@ -363,7 +363,7 @@ func (h *harness) sendTo(isDataPort bool, r *http.Request) *testResponse {
 	serveInCurrentMode(handler, &disconnectingRecorder{rec, leave}, r.WithContext(ctx))
 	a := &testResponse{Response: rec.Result(), t: h.t, body: rec.Body.Bytes()}
 	checkAgainstOpenAPI(h.t, r, a)
-	checkSummaries(h.t, isDataPort, a)
+	checkSummaries(h.t, handler == h.data, a)
 	return a
 }
 

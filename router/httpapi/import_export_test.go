@@ -13,6 +13,7 @@ import (
 
 	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
+	"stockade/router/policy"
 )
 
 // sheet is a CSV export, whose first row has the headings.
@@ -185,7 +186,7 @@ func TestImportMergesFieldByField(t *testing.T) {
 				if slices.Contains(after[0], f.heading) && *after.cell(i+1, f.heading) != want[f.heading] {
 					t.Errorf("%s: %s is %q, want %q", story, f.heading, *after.cell(i+1, f.heading), want[f.heading])
 				}
-				if p := result.Problem; p != nil && strings.Contains(p.Detail, f.heading+" was ") != slices.Contains(conflicts, f.heading) {
+				if p := result.Problem; p != nil && strings.Contains(p.Detail, policy.QuotedLabel(f.heading)+" was ") != slices.Contains(conflicts, f.heading) {
 					t.Errorf("%s: the objection is %q, want it to name exactly %q", story, p.Detail, conflicts)
 				}
 			}

@@ -40,8 +40,8 @@ func TestDeliveryWithOnlyADate(t *testing.T) {
 		onHand int64
 		text   string // The rejection or the warning.
 	}{
-		{"2026-09-21", 30, "the count of 2026-09-21T22:30:00.000Z already includes this movement of 2026-09-21. If the"},
-		{"2026-09-22", 30, "was counted at 2026-09-21T22:30:00.000Z, and the delivery has only that date"},
+		{"2026-09-21", 30, "the count of 2026-09-21T22:30:00.500Z already includes this movement of 2026-09-21. If the"},
+		{"2026-09-22", 30, "was counted at 2026-09-21T22:30:00.500Z, and the delivery has only that date"},
 		{"2026-09-22 00:00:00", 30, "has only that date"},
 		{"2026-09-22T00:00:00+02:00", 30, "has only that date"},
 		{"2026-09-22 14:00", 50, ""},
@@ -81,7 +81,7 @@ func TestMovementWarnsIfCountIncludesIt(t *testing.T) {
 			body := `{` + fields + `,"happened_at":"` + at.String() + `"}`
 			return h.do("POST", "/v1/skus/mug/"+path, body, "Idempotency-Key: "+at.String()).warning()
 		}
-		h.wantWarning(path, move(countedAt-60_000), "count of 2026-09-21T22:30:00.000Z already includes this movement of 2026-09-21T22:29:00.000Z")
+		h.wantWarning(path, move(countedAt-60_000), "count of 2026-09-21T22:30:00.500Z already includes this movement of 2026-09-21T22:29:00.500Z")
 		h.wantWarning("a later "+path, move(countedAt+60_000), "")
 	}
 	change := h.postBulk("", `{"all":true,"delta":1,"happened_at":"`+countedAt.String()+`"}`, "Idempotency-Key: k")

@@ -46,9 +46,9 @@ func describeDroppedStart(before *State, next *api.PatchSKURequest, now api.Time
 	case before.openToAllAt() <= now:
 		return ""
 	case next.SaleStartsAt == 0:
-		mistake = "omits the start and would open it immediately"
+		mistake = "omits " + policy.QuotedLabel("sale_starts_at") + " and would open it immediately"
 	case next.DrawSeconds == 0 && before.hasDraw():
-		mistake = "has no draw and would open it for all buyers at once"
+		mistake = "has no " + policy.QuotedLabel("draw_seconds") + " and would open it for all buyers at once"
 	default:
 		return ""
 	}

@@ -649,6 +649,7 @@ func openBrowser(t *testing.T, d devCluster, extra ...chromedp.ExecAllocatorOpti
 			t.Fatal(err)
 		}
 	}
+	b.watchForJargon()
 	b.setLocale("en-GB", "Europe/Berlin")
 	b.setViewMode("light", 1280, 900)
 	messages := chromedp.Console(ctx)

@@ -908,6 +908,11 @@ export interface Problem {
   title: string
   /** The HTTP status code. */
   status: number
+  /**
+   * The error, and any remedy that holds in every interface. Unlike `detail`, it names no routes, flags or headers, so
+   * you can show it to staff. Only the admin port sets it.
+   */
+  summary?: string
   /** A human-readable explanation of this error and what to do about it. The text can change between releases. */
   detail: string
   /** The machine-readable error code. Use this field to handle errors in your code. */

@@ -65,7 +65,7 @@ export const pendingShards = (/** @type {number[]} */ shards) => `${shards.lengt
 // happen to the rejected SKUs. retryUndo is set for the result of an undo that can be continued, and isPause for that of a pause.
 // wasWarned says that the user has confirmed the server's warning before the change.
 export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, {wereSelected = false, missed = 'changed', retryUndo = null, isPause = false, wasWarned = false} = {}) {
-  const warning = wasWarned || r.included_in_count ? '' : warningsOf(r).join(' '); // The server's warning about a count has UTC times.
+  const warning = wasWarned || r.included_in_count ? '' : warningsOf(r).join(' '); // describeIncluded replaces the warning about a count.
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
   const isListed = !dispatchEvent(new CustomEvent('changed', {detail: r, cancelable: true}));
   const [was, is] = r.refused === 1 ? ['was', 'is'] : ['were', 'are'];

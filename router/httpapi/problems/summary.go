@@ -88,6 +88,9 @@ func subjectOf(e api.FieldError, isFileRow bool) string {
 	if e.Column != "" {
 		return "Column " + e.Column
 	}
+	if !isFileRow && strings.HasPrefix(e.Detail, "is unknown") { // The detail lists the API's names.
+		return ""
+	}
 	name := e.Parameter
 	if e.Pointer != nil {
 		name = path.Base(*e.Pointer)

@@ -65,12 +65,12 @@ fsync, which the leader and its followers perform in parallel.`,
 // showFindings prints one line per finding.
 func showFindings(w io.Writer, findings []doctor.Finding) {
 	for _, f := range findings {
-		fmt.Fprintf(w, "%s\t%s\t%s", f.Level, f.Check, f.Message)
+		fmt.Fprintf(w, "%s\t%s\t%s", f.Level, f.Check, cli.WithLocalTimes(f.Message))
 		if f.Since != 0 {
-			fmt.Fprintf(w, ", since %s", f.Since)
+			fmt.Fprintf(w, ", since %s", cli.FormatLocalTime(f.Since))
 		}
 		if f.Action != "" {
-			fmt.Fprintf(w, ". %s.%s", f.Action, cli.FormatRemedy(f.Command, f.Nodes, f.Runbook))
+			fmt.Fprintf(w, ". %s.%s", cli.WithLocalTimes(f.Action), cli.FormatRemedy(f.Command, f.Nodes, f.Runbook))
 		}
 		fmt.Fprintln(w)
 	}
