@@ -224,7 +224,7 @@ func (r *PutSKURequest) Validate() []FieldError {
 		errs = append(errs, FieldAt("/on_hand", "cannot be set on an untracked SKU, which has no stock"))
 	}
 	if r.CountedAt != 0 && (r.OnHand == nil || len(r.Components) > 0 || !IsTracked(r.Tracked)) {
-		errs = append(errs, FieldAt("/counted_at", "can be set only together with on_hand, for a new SKU that has stock of its own"))
+		errs = append(errs, FieldAt("/counted_at", "can be set only together with the stock on hand, for a new SKU that has stock of its own"))
 	}
 	errs = append(errs, r.ValidateDraw()...)
 	if r.LimitGroup != "" && r.MaxPerBuyer == 0 && len(r.Components) == 0 {

@@ -15,6 +15,7 @@ import (
 	"stockade/cmd/stockade/cli"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/router/imports"
 	"stockade/router/stockfile"
 )
 
