@@ -16,7 +16,7 @@ import {POLICY_LABELS} from './policy-fields.js';
 import {reading} from './reading.js';
 import {preorderLimits} from './restock-review.js';
 import {retryOn} from './retry.js';
-import {hintsAt, needsFileSettings, withAdvice, withoutOverride} from './wording.js';
+import {hintsAt, needsFileSettings, withAdvice} from './wording.js';
 
 const BUSY_LIMIT_MS = 60_000; // for how long a file is sent again while the node has no memory for it
 const INTERRUPTED = 'The connection was lost during the import, so the import may be partly applied.';
@@ -116,7 +116,7 @@ export function importer(/** @type {() => void} */ done) {
 
   // askAboutArrival returns the question for a restock whose time does not show whether a count includes it.
   const askAboutArrival = (s) => {
-    if (s && !arrivalAnswer().happened_at) arrival.setReason(withoutOverride(s.reasons.find(lacksArrivalTime)?.detail ?? ''));
+    if (s && !arrivalAnswer().happened_at) arrival.setReason(s.reasons.find(lacksArrivalTime)?.detail ?? '');
     const answer = arrivalAnswer();
     if (typeof answer === 'string') return answer;
     const onDayOfCount = s?.reasons.find(isOnDayOfCount);
@@ -127,7 +127,7 @@ export function importer(/** @type {() => void} */ done) {
 
   // showObjections lists the objections to rows, apart from those that have their own question.
   const showObjections = (s, asksAboutArrival, conflicts) => {
-    const describe = (reason) => `${linesOf(reason)}: ${withoutOverride(reason.detail)}`;
+    const describe = (reason) => `${linesOf(reason)}: ${reason.detail}`;
     const nearMatch = s?.reasons.find(offersExistingSKU);
     similar.update(nearMatch ? describe(nearMatch) : '');
     const hasQuestion = (reason) => emptiesCatalog(reason) || reason === nearMatch || reason.code === CONFLICT || (asksAboutArrival && reason.code === 'may-be-counted');
@@ -341,7 +341,7 @@ function reasonItem(reason, setMappings) {
   const prefix = `${linesOf(reason)}${reason.outcome === 'skipped' ? ' (skipped)' : ''}: `;
   const mappings = setMappings && mappingsWithoutBaseline(reason);
   if (!mappings) return el('li', {}, prefix, withAdvice(reason.detail, reason));
-  return el('li', {}, prefix, withoutOverride(reason.detail), ' ', el('button', {type: 'button', onclick: () => setMappings(mappings)}, 'Apply all filled cells'));
+  return el('li', {}, prefix, reason.detail, ' ', el('button', {type: 'button', onclick: () => setMappings(mappings)}, 'Apply all filled cells'));
 }
 
 // goods shows some new SKUs, the largest changes, and what is left out. Only a preview has the second argument.

@@ -16,7 +16,6 @@ import {POLICY_LABELS} from './policy-fields.js';
 import {stopButton} from './sales.js';
 import {skuSelection} from './selection.js';
 import {hasRole} from './who.js';
-import {withoutOverride} from './wording.js';
 
 const PAGE = 100; // rows, until more are asked for
 const RECOUNT = 30_000; // milliseconds after which all pages are counted again
@@ -128,7 +127,7 @@ async function confirmSpelling(sku) {
   const headers = {...LONG_TIMEOUT, 'Content-Type': 'application/x-ndjson'};
   const {reasons} = await json('POST', 'v1/skus/import?dry_run=1', {headers, body: `${JSON.stringify({sku, on_hand: 0})}\n`});
   const nearMatches = reasons.filter(({code}) => code === 'similar-sku');
-  await confirmCheck({objections: nearMatches.map(({code, detail}) => ({code, detail: withoutOverride(detail)}))});
+  await confirmCheck({objections: nearMatches});
 }
 
 // create asks for a new SKU.

@@ -58,10 +58,6 @@ function controlsOf(/** @type {Hinted} */ {hint}) {
 // needsFileSettings reports whether the user resolves an error under “File settings”.
 export const needsFileSettings = (/** @type {Hinted} */ error) => controlsOf(error).includes(FILE_SETTINGS);
 
-// withoutOverride removes the API's advice on overriding a rejection, for which the console has a checkbox or a button.
-export const withoutOverride = (/** @type {string} */ message) =>
-  message.replace(/ If the change is intended, allow [a-z,-]+\.| with columns=exported_policy=/, '');
-
 // hintsAt reports whether the hint of an error or a warning names a parameter.
 export const hintsAt = (/** @type {Hinted | undefined} */ error, /** @type {string} */ parameter) =>
   Boolean(error?.hint?.options.some(({name}) => name === parameter));
@@ -74,7 +70,7 @@ export const hintValue = (/** @type {Hinted | undefined} */ error, /** @type {st
 export function withAdvice(/** @type {string} */ message, /** @type {Hinted} */ error) {
   const controls = controlsOf(error);
   const advice = controls.length ? `Related settings: ${controls.join(', ')}.` : ADVICE_BY_CODE.get(error.code);
-  return [withoutOverride(message), advice].filter(Boolean).join(' ');
+  return [message, advice].filter(Boolean).join(' ');
 }
 
 // fieldLabel returns the quoted label for a parameter or a JSON Pointer. It returns the name if there is no label.
