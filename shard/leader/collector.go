@@ -45,7 +45,6 @@ func NewCollector(frontends func() []*Frontend) *Collector {
 		units:             desc("units", "Units of stock across all SKUs in the shard, by state: available, reserved, committed, safety_stock or in_transit.", "state"),
 		liveReservations:  desc("live_reservations", "Open reservations in the shard."),
 		records:           desc("records", "Records in memory. Each reservation has a record, and so does each other operation with an idempotency key. A finished record is kept for the retention period."),
-		overdueOrders:     desc("overdue_orders", "Orders that are kept after their return window because they have unshipped units. At 250,000, the shard purges the oldest."),
 		stateBytes:        desc("state_bytes", "Estimated memory used by the shard's records, indexes and buckets."),
 		outboxMessages:    desc("outbox_messages", "Unacknowledged messages to other shards."),
 		expiryLag:         desc("expiry_lag_seconds", "Delay in releasing expired reservations: how long ago the oldest unreleased one expired, in shard time."),
@@ -57,6 +56,9 @@ func NewCollector(frontends func() []*Frontend) *Collector {
 		watchedUnits: prometheus.NewDesc("stockade_watched_units",
 			"Units of each watched SKU, by state. To watch a SKU, set watch=true in its policy (at most 1,000 SKUs). Covers only the shards that this node leads.",
 			[]string{"sku", "state"}, nil),
+		overdueOrders: prometheus.NewDesc("stockade_shard_overdue_orders",
+			"Orders that are kept after their return window because they have unshipped units, in the fullest shard that this node leads. At 250,000, a shard purges the oldest.",
+			nil, nil),
 	}
 }
 
@@ -78,6 +80,7 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	watched := make(map[allocator.SKU]allocator.WatchedSKUStock)
 	var overLimit *Frontend
+	mostOverdueOrders := 0
 	for _, s := range c.frontends() {
 		if !s.isServing() {
 			continue
@@ -90,6 +93,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 		})
 		shard := strconv.Itoa(int(s.Shard))
 		c.collectShard(ch, shard, &stats)
+		mostOverdueOrders = max(mostOverdueOrders, stats.OverdueOrders)
 		c.collectWatchedTotal(ch, shard, stocks)
 		if len(stocks) > maxWatchedSKUs {
 			stocks = stocks[:maxWatchedSKUs]
@@ -99,6 +103,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 			watched[w.SKU] = addWatchedStock(watched[w.SKU], w)
 		}
 	}
+	ch <- prometheus.MustNewConstMetric(c.overdueOrders, prometheus.GaugeValue, float64(mostOverdueOrders))
 	hasWarned := c.wasOverWatchLimit.Swap(overLimit != nil)
 	if overLimit != nil && !hasWarned {
 		overLimit.Log.Warn("stockade_watched_units is incomplete, because too many SKUs are watched; set watch=false on some of them",
@@ -158,7 +163,6 @@ func (c *Collector) collectShard(ch chan<- prometheus.Metric, shard string, st *
 	}
 	emit(c.liveReservations, prometheus.GaugeValue, float64(st.OpenReservations))
 	emit(c.records, prometheus.GaugeValue, float64(st.Records))
-	emit(c.overdueOrders, prometheus.GaugeValue, float64(st.OverdueOrders))
 	emit(c.stateBytes, prometheus.GaugeValue, float64(st.MemoryBytes))
 	emit(c.outboxMessages, prometheus.GaugeValue, float64(st.OutboxLen))
 	emit(c.expiryLag, prometheus.GaugeValue, float64(st.ExpiryLag)/1000)
