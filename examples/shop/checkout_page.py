@@ -75,7 +75,7 @@ def describe(lines: list[Line]) -> str:
 
 
 def heading(row: Row, order: Reservation | None) -> str:
-    if row["state"] == "shipped" and order and has_partly_shipped(row, order):
+    if row["state"] in ("paid", "shipped") and order and has_partly_shipped(order):
         return "Part of your order has shipped"
     if row["reason"] == "expired":
         return "Your cart has expired"

@@ -34,6 +34,8 @@ OMISSIONS = {
     "waitlist": "We removed the socks from your cart, because the waitlist is only for shoes."
                 " Once your shoes are reserved, you can edit the cart to add them.",
     "sold-out": "We removed the socks from your cart, because they are sold out.",
+    "not-on-sale": "We removed the socks from your cart, because they are not on sale right now.",
+    "over-limit": "We removed the socks from your cart, because you have reached their limit per buyer.",
 }
 
 # These reasons come from a shipment or a refund.

@@ -26,6 +26,6 @@ def overpayment(row: Row, lines: list[Line]) -> int | None:
     return max(0, row["amount"] - row["amount"] * catalog_price(lines) // catalog_price(cart))
 
 
-def has_partly_shipped(row: Row, order: Reservation) -> bool:
-    shipped = sum(line["quantity"] for line in order.get("shipped", []))
-    return 0 < shipped < sum(line["quantity"] for line in json.loads(row["lines"]))
+def has_partly_shipped(order: Reservation) -> bool:
+    """Reports whether the buyer has got a parcel, and can expect another one."""
+    return bool(order.get("shipped") and order.get("unshipped"))

@@ -8,8 +8,7 @@ from sqlite3 import Row
 from catalog import ITEMS, MAX_PAIRS, SIZES
 from live_stock import Stock
 from pages import page, price, warning
-
-EDIT_CONTROLS = '<div class="actions"><button class="primary">Update the cart</button></div>'
+from replacement import cart_version
 
 
 def render(order_id: str, stock: Stock | None, row: Row | None = None) -> str:
@@ -65,7 +64,7 @@ def form_page(order_id: str, stock: Stock | None, cart: dict[str, int], buyer: s
         {"autofocus" if error else ""}></label>
     </div>
     {warning(error) if error else ""}
-    {EDIT_CONTROLS if is_editing else launch_controls(stock or {}, row)}
+    {edit_controls(row) if row and is_editing else launch_controls(stock or {}, row)}
   </form>
 </article>""")
 
@@ -99,6 +98,11 @@ def launch_panel(stock: Stock) -> str:
       <p id="turn" class="countdown" hidden><span>Your turn is in</span> <strong role="timer"></strong></p>
       <p id="status" role="status"></p>
     </div>"""
+
+
+def edit_controls(row: Row) -> str:
+    return f"""<input type="hidden" name="replaces" value="{cart_version(row)}">
+    <div class="actions"><button class="primary">Update the cart</button></div>"""
 
 
 def launch_controls(stock: Stock, row: Row | None) -> str:

@@ -1,13 +1,13 @@
 """Serves a buyer at the buyer's turn. Stockade computes and enforces the turns, so the shop keeps no queue."""
 
-import json
 from sqlite3 import Row
 from typing import Literal, TypedDict
 
 from catalog import MAX_PAIRS, catalog_price
 from flash_sale import FlashSaleCheckouts
 from live_stock import has_ended, is_gone, offers_waitlist, unix_ms
-from omissions import Reason, record_omission
+from omissions import record_omission, reserve_cart
+from replacement import require_consent
 from stockade import Line, StockadeError
 
 
@@ -41,12 +41,13 @@ def take_turn(checkouts: FlashSaleCheckouts, order_id: str, buyer_id: str, lines
               wants_waitlist: bool = False) -> Outcome:
     """Reserves the cart, or joins the waitlist of its first line. A call before the buyer's turn writes nothing.
 
-    If other lines are sold out, or the buyer joins the waitlist, the checkout has only the first line, and says why.
+    If other lines are unavailable, or the buyer joins the waitlist, the checkout has only the first line, and says why.
     With wants_waitlist, the buyer joins even if too few pairs are left, or all are paid for, and waits for a restock.
     """
     shoes = lines[0]
     if shoes["quantity"] > MAX_PAIRS:  # Stockade would report this only at the turn.
         raise ValueError(f"The order exceeds the limit per buyer. Choose a quantity of at most {MAX_PAIRS}.")
+    require_consent(checkouts, order_id, buyer_id, lines)
     if existing := checkouts.find(order_id, buyer_id):  # The buyer may already have the last pair, or an entry.
         is_sold_out = existing["state"] in ("joining", "waiting")
     else:
@@ -64,43 +65,24 @@ def take_turn(checkouts: FlashSaleCheckouts, order_id: str, buyer_id: str, lines
             return {"outcome": "gone"}
         is_sold_out = availability["sold_out"]
 
-    def outcome_of_shoes(row: Row, reason: Reason) -> Outcome:
-        if len(json.loads(row["lines"])) < len(lines):
-            record_omission(checkouts.db, row["id"], reason)
-        return outcome_of(row)
-
     if not is_sold_out:
-        row = checkouts.start(order_id, buyer_id, lines, catalog_price(lines))
+        row = reserve_cart(checkouts, order_id, buyer_id, lines)
         if not lacks_stock(row):
             return outcome_of(row)
-        try:
-            pairs_left, are_extras_sold_out = read_shortage(checkouts, lines)
+        try:  # A cached read could still show the pairs that the cart has just missed.
+            pairs_left = checkouts.stockade.availability(shoes["sku"], consistency="strong")["available"]
         except StockadeError:
             return {"outcome": "retry"}
         if 0 < pairs_left < shoes["quantity"] and not wants_waitlist:
             return {"outcome": "too-few", "pairs_left": pairs_left}
-        if pairs_left >= shoes["quantity"] and are_extras_sold_out:
-            row = checkouts.start(order_id, buyer_id, [shoes], catalog_price([shoes]))
-            if not lacks_stock(row):
-                return outcome_of_shoes(row, "sold-out")
-    return outcome_of_shoes(checkouts.join_waitlist(order_id, buyer_id, shoes, catalog_price([shoes])), "waitlist")
+    row = checkouts.join_waitlist(order_id, buyer_id, shoes, catalog_price([shoes]))
+    if len(lines) > 1:
+        record_omission(checkouts.db, row["id"], "waitlist")
+    return outcome_of(row)
 
 
 def lacks_stock(row: Row) -> bool:
     return (row["state"], row["reason"]) == ("failed", "insufficient-stock")
-
-
-def read_shortage(checkouts: FlashSaleCheckouts, lines: list[Line]) -> tuple[int, bool]:
-    """Returns the number of pairs that are left, and whether another line lacks stock.
-
-    The reads are strong, because a cached one can still show the units that the cart has just missed.
-    """
-    shoes, *extras = lines
-
-    def units_left(line: Line) -> int:
-        return checkouts.stockade.availability(line["sku"], consistency="strong")["available"]
-
-    return units_left(shoes), any(units_left(line) < line["quantity"] for line in extras)
 
 
 def outcome_of(row: Row) -> Outcome:

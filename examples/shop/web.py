@@ -18,9 +18,10 @@ from checkout import OrderBusy
 from flash_sale import FlashSaleCheckouts
 from fulfillment import FulfillmentCheckouts
 from live_stock import REFRESH_SECONDS, LiveStock, Stock, read_stock
-from omissions import find_omission
+from omissions import find_omission, reserve_cart
 from orders import is_order_number, new_order_number
 from payments import TEST_CARDS
+from replacement import NeedsConsent, question_page, require_consent
 from stockade import Line, Reservation, StockadeError
 from turns import take_turn
 
@@ -84,6 +85,10 @@ class Handler(BaseHTTPRequestHandler):
         assert isinstance(self.server, Server)
         return self.server.live_stock.current
 
+    @property
+    def is_script(self) -> bool:
+        return self.headers["Accept"] == "application/json"
+
     def do_GET(self) -> None:
         match urlsplit(self.path).path.split("/")[1:]:
             case [""]:
@@ -141,6 +146,9 @@ class Handler(BaseHTTPRequestHandler):
             self.show(self.start(form))
         except ValueError as error:
             self.reject_form(form, str(error))
+        except NeedsConsent as reserved:
+            _, _, lines = order_of(form)
+            self.respond(409, question_page(self.checkouts.get(reserved.checkout_id), lines, form))
         except OrderBusy as busy:
             row = self.checkouts.get(busy.checkout_id)
             if is_placed(row):  # The buyer has gone back to the form of an order that is already paid.
@@ -163,14 +171,15 @@ class Handler(BaseHTTPRequestHandler):
         order_id, buyer_id, lines = order_of(form)
         if "socks" in form and "waitlist" in form:
             raise ValueError("The waitlist is only for shoes. Remove the socks.")
-        amount = catalog_price(lines)
+        if not self.is_script:
+            require_consent(self.checkouts, order_id, buyer_id, lines, form.get("replaces", ""))
         if "waitlist" not in form:
-            return self.checkouts.start(order_id, buyer_id, lines, amount)
+            return reserve_cart(self.checkouts, order_id, buyer_id, lines)
         level = (self.stock or {}).get(lines[0]["sku"])
         is_full = level and level["is_sold_out"] and not level["offers_waitlist"]
         if is_full and not self.checkouts.find(order_id, buyer_id):  # A program can send the form without the button.
             raise ValueError("The waitlist is full. Choose another size.")
-        return self.checkouts.join_waitlist(order_id, buyer_id, lines[0], amount)
+        return self.checkouts.join_waitlist(order_id, buyer_id, lines[0], catalog_price(lines))
 
     def act(self, checkout_id: str, action: str, form: dict[str, str]) -> Row:
         revision = form.get("revision", "1")
@@ -192,7 +201,7 @@ class Handler(BaseHTTPRequestHandler):
                 raise ValueError("The action, card or revision is invalid. Use the buttons on the checkout page.")
 
     def show(self, row: Row) -> None:
-        if self.headers["Accept"] == "application/json":
+        if self.is_script:
             self.respond_json({name: row[name] for name in row.keys() if name != "request_key"})
         elif self.command == "POST":
             cookie = {} if is_placed(row) else order_cookie(row["order_id"])  # It may be from another device.

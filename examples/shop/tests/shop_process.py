@@ -72,6 +72,11 @@ class ShopProcess:
         order = find(r'name="order" value="([\w-]*)"', product_page)
         return self.request("/checkouts", {"order": order, **form})[1]
 
+    def replace_cart(self, question_page: str) -> str:
+        """Agrees to replace the reserved cart, and returns the next page."""
+        form = dict(re.findall(r'type="hidden" name="(\w+)" value="([\w-]+)"', question_page))
+        return self.request("/checkouts", form)[1]
+
     def click(self, page: str, action: str, **form: str) -> str:
         hidden = dict(re.findall(r'type="hidden" name="(\w+)" value="(\w+)"', page))
         return self.request(find(f'formaction="([^"]*/{action})"', page), hidden | form)[1]

@@ -29,7 +29,7 @@ class RunScriptTest(unittest.TestCase):
         self.addCleanup(directory.cleanup)
         shop = self.start([str(SHOP / "run.sh"), BINARY], directory.name)
         shop.check_out(buyer="ann", sku="shoe-41", quantity="2")
-        page = shop.check_out(buyer="ann", sku="shoe-42", quantity="2", socks="1")  # This cart replaces the first.
+        page = shop.replace_cart(shop.check_out(buyer="ann", sku="shoe-42", quantity="2", socks="1"))
         self.assertIn("$249.00", page)
         page = shop.click(page, "pay", card="bank")
 
@@ -128,8 +128,9 @@ class WebTest(unittest.TestCase):
         page = shop.click(shop.check_out(buyer="gus", sku="shoe-41", quantity="2", socks="1"), "pay", card="good")
         self.assertNotIn("refunds", page)
         self.cluster.seller.ship(find(r"Reservation<td>([\w-]+)", page), lines=[{"sku": "shoe-41", "quantity": 1}])
+        self.assertIn("Part of your order has shipped", shop.request("/checkouts/" + self.checkouts()[0]["id"])[1])
         for_buyer, for_staff = shop.click(page, "cancel").split("Behind the scenes")
-        self.assertIn("Part of your order has shipped", for_buyer)
+        self.assertIn("<h1>Your order has shipped", for_buyer)  # No second parcel will come.
         self.assertIn("Items<td>1 × Trail shoe, size 41<", for_buyer)
         self.assertIn("refunds $129.00", for_buyer)
         self.assertIn("Refund $129.00", for_staff)
@@ -178,7 +179,7 @@ class WebTest(unittest.TestCase):
     def test_rejected_edit_and_expiry(self) -> None:
         shop = self.start()
         self.assertRegex(shop.check_out(buyer="bo", sku="shoe-41"), r"Pay within <strong[^>]*>\d+ min")
-        self.assertIn("you keep the cart below", shop.check_out(buyer="bo", sku="shoe-42"))
+        self.assertIn("you keep the cart below", shop.replace_cart(shop.check_out(buyer="bo", sku="shoe-42")))
 
         Database(self.data_dir / "shop.db", SCHEMA).query("UPDATE checkouts SET expires_at = 0")
         path = "/checkouts/" + self.checkouts()[0]["id"]
