@@ -199,6 +199,9 @@ type Reservation struct {
 	// WaitlistPosition is the reservation's position on the SKU's waitlist, starting at 1. Only the SKU's anchor
 	// shard knows it, so the router fills it in for the entries of other shards.
 	WaitlistPosition int `json:"Place"`
+	// NeverOffered marks a waitlist entry that ended without an offer. Only a read has the mark. Results and events do
+	// not encode it.
+	NeverOffered bool `json:"NeverOffered,omitempty"`
 
 	// CurrentStatus is set only in the replay of a Reserve, where Status is the status from the original result.
 	CurrentStatus Status `json:"StatusNow"`

@@ -158,6 +158,7 @@ func (s *stock) reservationFromRecord(p *records.Page, id allocator.ReservationI
 		UnshippedKnown:   r.Status == allocator.StatusConfirmed,
 		PreorderFilledAt: p.Progress.PreorderFilledAt(uint8(index)),
 	}
+	res.NeverOffered = r.Flags&records.FlagWaitlisted != 0 && !r.Status.IsOpen() && waitlistEntryNeverOffered(p, index)
 	soldAt := r.Ended
 	if r.Status != allocator.StatusConfirmed {
 		soldAt = allocator.MaxLogTime // No shipment cutoff applies to an unconfirmed reservation.

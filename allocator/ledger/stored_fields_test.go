@@ -25,7 +25,7 @@ var (
 	// reservationFieldsOfLedger lists the fields that do not come from the field of Reserve with the same name.
 	reservationFieldsOfLedger = []string{
 		"ID", "Status", "Created", "Expires", "Ended", "Revision", "Shipped", "Returned", "Unshipped", "UnshippedKnown",
-		"Untracked", "Backordered", "PreorderFilledAt", "WaitlistPosition", "CurrentStatus",
+		"Untracked", "Backordered", "PreorderFilledAt", "WaitlistPosition", "NeverOffered", "CurrentStatus",
 	}
 )
 

@@ -136,6 +136,9 @@ type Reservation struct {
 	// Place is the position on the waitlist, where 1 is next. It is set only when you create or get a single
 	// waitlist entry.
 	Place int64 `json:"place,omitzero"`
+	// NeverOffered reports whether the reservation is a waitlist entry that was canceled or expired without an offer.
+	// It is set only when you get or search for reservations.
+	NeverOffered bool `json:"never_offered,omitzero"`
 	// Revision increases with every change, and is 2 after the first change. A reservation that was never changed
 	// has revision 1. The API omits that value, and the Go client fills it in for an open reservation, except in events.
 	Revision int64 `json:"revision,omitzero"`

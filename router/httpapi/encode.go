@@ -39,6 +39,9 @@ func appendReservation(b []byte, ids allocator.IDSalt, r *allocator.Reservation,
 	if r.WaitlistPosition != 0 {
 		b = strconv.AppendInt(append(b, `,"place":`...), int64(r.WaitlistPosition), 10)
 	}
+	if r.NeverOffered {
+		b = append(b, `,"never_offered":true`...)
+	}
 	if r.Revision != 0 {
 		b = strconv.AppendInt(append(b, `,"revision":`...), int64(r.Revision), 10)
 	}

@@ -86,6 +86,7 @@ func TestAPIReservationHasAllFields(t *testing.T) {
 	full.Reference = "r"
 	full.Ended = fakeNow
 	full.WaitlistPosition = 1
+	full.NeverOffered = true
 	full.Revision = 2
 	full.CurrentStatus = allocator.StatusExpired
 	full.Shipped = full.Lines

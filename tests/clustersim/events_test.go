@@ -247,6 +247,7 @@ func checkEventReaders(sim *simulation, readers []*eventReader) {
 				return err
 			}
 			fromAPI.Backordered, fromEvents.Backordered = nil, nil // Only the arrival of the last unit emits an event.
+			fromAPI.NeverOffered = false                           // Only a read has this field.
 			if fmt.Sprint(fromAPI) != fmt.Sprint(fromEvents) {
 				sim.t.Errorf("the events describe the reservation as\n%+v\nbut the API returns\n%+v", fromEvents, fromAPI)
 			}

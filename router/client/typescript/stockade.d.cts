@@ -1111,6 +1111,11 @@ export interface Reservation {
   /** The position on the waitlist, where 1 is next. Present only when you create or get a single waitlist entry. */
   place?: number
   /**
+   * True for a waitlist entry that was canceled or expired without an offer, and so never had units. Present only when
+   * you get or search for reservations, and only if it is true.
+   */
+  never_offered?: boolean
+  /**
    * The revision of the reservation. It starts at 1, and each successful `/change` request increases it by one. Other
    * requests, such as an extension or an exchange, do not affect it. The field is absent while the revision is 1.
    */
