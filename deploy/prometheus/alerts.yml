@@ -69,7 +69,7 @@ groups:
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: A shard is unavailable
+          summary: A shard has no leader or is unreachable
           description: "{{ with $labels.shard }}Shard {{ . }} has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.{{ else }}Prometheus cannot scrape any node of the cluster. Either the whole cluster is down, or Prometheus has lost access to it.{{ end }}"
           runbook: docs/runbooks/StockadeShardWithoutLeader.md
       - alert: StockadeBalancerFails
@@ -333,7 +333,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: A Stockade process is not responding
+          summary: A node or router is down or not responding
           description: "Prometheus has been unable to scrape {{ $labels.instance }} for at least 1 minute."
           runbook: docs/runbooks/StockadeDown.md
       - alert: StockadeExporterDown

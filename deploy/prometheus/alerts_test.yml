@@ -75,7 +75,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {shard: "2", severity: critical}
-            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard has no leader or is unreachable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
   - name: A restore on other machines, and on some of the same
     interval: 15s
     input_series:
@@ -147,7 +147,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"shard": "2", "severity": "critical"}
-            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard has no leader or is unreachable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
   - name: StockadeShardWithoutLeader is quiet
     interval: 15s
     input_series:
@@ -715,7 +715,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"instance": "n1:8401", "job": "stockade", "severity": "warning"}
-            exp_annotations: {"summary": "A Stockade process is not responding", "description": "Prometheus has been unable to scrape n1:8401 for at least 1 minute.", "runbook": "docs/runbooks/StockadeDown.md"}
+            exp_annotations: {"summary": "A node or router is down or not responding", "description": "Prometheus has been unable to scrape n1:8401 for at least 1 minute.", "runbook": "docs/runbooks/StockadeDown.md"}
   - name: StockadeDown is quiet
     interval: 15s
     input_series:
@@ -754,7 +754,7 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {"cluster": "prod", "shard": "2", "severity": "critical"}
-            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard has no leader or is unreachable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
       - alertname: StockadeErrorsNow
         eval_time: 5m
         exp_alerts:
@@ -772,7 +772,7 @@ tests:
         eval_time: 2h
         exp_alerts:
           - exp_labels: {"cluster": "prod", "severity": "critical"}
-            exp_annotations: {"summary": "A shard is unavailable", "description": "Prometheus cannot scrape any node of the cluster. Either the whole cluster is down, or Prometheus has lost access to it.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard has no leader or is unreachable", "description": "Prometheus cannot scrape any node of the cluster. Either the whole cluster is down, or Prometheus has lost access to it.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
   - name: A node without replicas does not count as a router
     interval: 15s
     input_series:
@@ -786,7 +786,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"shard": "2", "severity": "critical"}
-            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard has no leader or is unreachable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
   - name: All replicas of an active and an inactive shard are down, and there is no router
     interval: 15s
     input_series:
@@ -800,7 +800,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"shard": "2", "severity": "critical"}
-            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard has no leader or is unreachable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
   - name: No router reaches the nodes
     interval: 15s
     input_series:
@@ -812,7 +812,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"shard": "2", "severity": "critical"}
-            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard has no leader or is unreachable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
       - alertname: StockadeCutOff
         eval_time: 4m
         exp_alerts:

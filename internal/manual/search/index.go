@@ -47,6 +47,11 @@ func newIndex(pages map[string][]byte) *index {
 	for _, name := range slices.Sorted(maps.Keys(pages)) {
 		sections := manual.Sections(pages[name])
 		for _, section := range sections {
+			if path.Dir(name) == "runbooks" { // A row of a runbook starts with a finding, which it does not define.
+				for i := range section.Passages {
+					section.Passages[i].Subject = ""
+				}
+			}
 			x.entries = append(x.entries, entry{Section: section, page: name, title: sections[0].Heading})
 		}
 	}

@@ -13,14 +13,16 @@ import (
 )
 
 const (
-	maxResults     = 12
-	maxCandidates  = 30
-	maxQueryTokens = 20
-	maxCompletions = 10
+	maxResults    = 12
+	maxCandidates = 30
 )
 
 // passageWeight is the share that a section's best passage adds to the score of the section.
 const passageWeight = 0.3
+
+// completeHeadingFactor raises a section whose heading has all words of the query. Such a section is about the question,
+// but BM25 would rank it little higher than one that mentions the words twice.
+const completeHeadingFactor = 2
 
 // Result is a section that matches a query.
 type Result struct {
@@ -60,14 +62,19 @@ type candidate struct {
 	score float64
 }
 
-func (x *index) find(query string) []Result {
-	terms := x.queryTerms(query)
+func (x *index) find(text string) []Result {
+	q := x.parseQuery(text)
+	terms := q.terms()
 	scores := make(map[int]float64)
 	for _, term := range terms {
 		rarity := x.rarity(term)
 		for _, p := range x.postings[term] {
 			scores[p.entry] += rarity * p.score
 		}
+	}
+	coverage := x.coverage(q)
+	for entry := range scores {
+		scores[entry] *= coverage[entry]
 	}
 	ranked := slices.SortedFunc(maps.Keys(scores), func(a, b int) int {
 		return cmp.Or(cmp.Compare(scores[b], scores[a]), cmp.Compare(a, b))
@@ -82,7 +89,11 @@ func (x *index) find(query string) []Result {
 		passage := x.excerpt(i, terms, cache)
 		result := Result{Page: e.page, Title: e.title, Anchor: e.Anchor, Heading: e.Heading, Passage: passage}
 		result.Matches = matchingTokens(passage, terms, cache)
-		candidates = append(candidates, candidate{result, scores[i] + passageWeight*pageWeight(e.page)*passageScore})
+		score := scores[i] + passageWeight*pageWeight(e.page)*passageScore
+		if q.isCoveredBy(cache.termsOf(e.Heading + " " + e.Summary)) {
+			score *= completeHeadingFactor
+		}
+		candidates = append(candidates, candidate{result, score})
 	}
 	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(b.score, a.score) })
 
@@ -93,44 +104,22 @@ func (x *index) find(query string) []Result {
 	return results
 }
 
-// queryTerms returns the distinct terms of a query. The reader may still be typing, so a last token that is not in the
-// manual also stands for the tokens that start with it.
-func (x *index) queryTerms(query string) []string {
-	tokens := tokenPattern.FindAllString(strings.ToLower(query), maxQueryTokens)
-	if len(tokens) == 0 {
-		return nil
-	}
-	terms := []string{definitionTerm(strings.Join(tokens, " "))}
-	for _, token := range tokens {
-		terms = append(terms, termsOfToken(token)...)
-		for synonym := range strings.FieldsSeq(synonyms[strings.TrimSuffix(token, "s")]) {
-			terms = append(terms, termsOfToken(synonym)...)
+// coverage returns the share of a query's words that each entry has. Without it, one rare word in a heading would outweigh
+// a section that has all words of a question.
+func (x *index) coverage(q query) map[int]float64 {
+	shares := make(map[int]float64)
+	for _, alternatives := range q.words {
+		hasWord := make(map[int]bool)
+		for _, term := range alternatives {
+			for _, p := range x.postings[term] {
+				hasWord[p.entry] = true
+			}
+		}
+		for entry := range hasWord {
+			shares[entry] += 1 / float64(len(q.words))
 		}
 	}
-	last := tokens[len(tokens)-1]
-	if lastTerms := termsOfToken(last); len(lastTerms) > 0 && x.postings[lastTerms[0]] == nil {
-		for _, completion := range x.completions(last) {
-			terms = append(terms, termsOfToken(completion)...)
-		}
-	}
-	slices.Sort(terms)
-	return slices.Compact(terms)
-}
-
-// completions returns the tokens of the manual that start with a prefix. It omits a name, such as "restore-foo", that
-// only extends another completion.
-func (x *index) completions(prefix string) []string {
-	var found []string
-	first, _ := slices.BinarySearch(x.tokens, prefix)
-	for _, token := range x.tokens[first:] {
-		if !strings.HasPrefix(token, prefix) || len(found) == maxCompletions {
-			break
-		}
-		if !strings.ContainsAny(token[len(prefix):], "-_") {
-			found = append(found, token)
-		}
-	}
-	return found
+	return shares
 }
 
 // passageScores returns the score of each passage of an entry, which is the rarity of the query's terms in it and in the heading.

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 
@@ -28,10 +29,18 @@ func termsOfToken(token string) []string {
 	}
 	for _, word := range words {
 		if !english.IsStopWord(word) || keptStopWords[word] {
-			terms = append(terms, english.Stem(word, true))
+			terms = append(terms, stem(word))
 		}
 	}
 	return terms
+}
+
+// irregularStems maps the stems that the stemmer leaves apart from those of related words.
+var irregularStems = map[string]string{"expiri": "expir", "kept": "keep", "paid": "pay", "lost": "lose"}
+
+func stem(word string) string {
+	regular := english.Stem(word, true)
+	return cmp.Or(irregularStems[regular], regular)
 }
 
 // leadingName matches a name that is followed by its explanation, as in "--http ADDR" and "StockadeDown: A process is down".
@@ -58,6 +67,7 @@ func isArticle(token string) bool { return token == "a" || token == "an" || toke
 // synonyms maps everyday words to the words that the manual uses. A query looks for both.
 var synonyms = map[string]string{
 	"broken":      "failed",
+	"crashed":     "down",
 	"customer":    "buyer",
 	"dead":        "down lost",
 	"died":        "failed lost",
@@ -66,6 +76,7 @@ var synonyms = map[string]string{
 	"item":        "sku",
 	"lottery":     "draw",
 	"machine":     "node",
+	"make":        "create",
 	"max":         "limit",
 	"multiple":    "several",
 	"password":    "token",
