@@ -3,6 +3,8 @@ package httpapi
 import (
 	"cmp"
 	"errors"
+	"fmt"
+	"html"
 	"net/http"
 	"net/url"
 	"path"
@@ -31,14 +33,19 @@ func serveFrontPage(c *call) error {
 	if !c.wantsHTML() {
 		return c.writeJSONOrFail(adminPages, nil)
 	}
+	writeConsolePage(c, console.IndexHTML())
+	return nil
+}
+
+// writeConsolePage responds to a browser with HTML, at a path where other clients get another format.
+func writeConsolePage(c *call, page []byte) {
 	h := c.w.Header()
 	h.Set("Content-Security-Policy", consoleContentSecurityPolicy)
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Vary", "Accept")
-	c.out = append(c.out[:0], console.IndexHTML()...)
+	c.out = append(c.out[:0], page...)
 	c.write(http.StatusOK, htmlUTF8Type)
-	return nil
 }
 
 // serveConsoleFile handles GET /console/*. It serves the console's assets, the import template and the manual.
@@ -112,14 +119,23 @@ func serveManual(c *call) error {
 	return nil
 }
 
-// redirectToManual sends a browser to a page in the console, which also reports an unknown page. The location is
-// relative, so that it also works behind a proxy that adds a prefix.
+// manualRedirect is a page whose script follows its link. The arguments are the console's root and the manual's page.
+const manualRedirect = `<!doctype html>
+<html lang="en">
+<meta name="color-scheme" content="light dark">
+<title>Stockade</title>
+<link rel="icon" href="%[1]sconsole/icon.svg">
+<script type="module" src="%[1]sconsole/manual-link.js"></script>
+<a href="%[1]s#/docs%[2]s">Open the manual</a>
+`
+
+// redirectToManual sends a browser to a page in the console, which also reports an unknown page. An HTTP redirect would
+// replace the section that the browser's address names. The addresses are relative, so that they also work behind a proxy
+// that adds a prefix.
 func redirectToManual(c *call, page string) {
 	escapedPage := (&url.URL{Path: "/" + page}).EscapedPath()
 	root := "./" + strings.Repeat("../", strings.Count(c.r.URL.EscapedPath(), "/")-1)
-	c.w.Header().Set("Location", root+"#/docs"+escapedPage)
-	c.out = c.out[:0]
-	c.write(http.StatusFound, htmlUTF8Type)
+	writeConsolePage(c, fmt.Appendf(nil, manualRedirect, root, html.EscapeString(escapedPage)))
 }
 
 // listConsoleDraws handles GET /console/draws.

@@ -56,12 +56,15 @@ func TestDocsRedirectsBrowsersToTheManual(t *testing.T) {
 		"/docs/runbooks/StockadeDown.md": "runbooks/StockadeDown",
 		"/docs//example.com/a%2Fb":       "example.com/a/b",
 		"/docs/no%20such%23page":         "no%20such%23page",
+		"/docs/%22%3E%3Cb%3E":            "%22%3E%3Cb%3E",
 	} {
 		response := httptest.NewRecorder()
 		h.admin.ServeHTTP(response, newRequest("GET", path, "", "Accept: text/html"))
 		behindProxy, _ := url.Parse("https://proxy/stockade" + path)
-		target, err := behindProxy.Parse(response.Header().Get("Location"))
-		if response.Code != http.StatusFound || err != nil || target.String() != "https://proxy/stockade/#/docs/"+want {
+		_, link, _ := strings.Cut(response.Body.String(), `<a href="`)
+		link, _, _ = strings.Cut(link, `"`)
+		target, err := behindProxy.Parse(link)
+		if response.Code != http.StatusOK || err != nil || target.String() != "https://proxy/stockade/#/docs/"+want {
 			t.Errorf("%s returned %d and led to %v (error %v), want a redirect to the page %s", path, response.Code, target, err, want)
 		}
 	}

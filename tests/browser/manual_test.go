@@ -33,6 +33,8 @@ func TestManualNavigation(t *testing.T) {
 		step{"search", b.checkManualSearch},
 		step{"excerpt with a command", b.checkExcerptOfTwoPassages},
 		step{"back", b.checkManualKeepsPosition},
+		step{"link to a section", b.checkLinkToSection},
+		step{"question", b.checkManualQuestion},
 		step{"phone", b.checkManualOnPhone},
 	)
 }
@@ -94,6 +96,17 @@ func (b *browser) checkManualKeepsPosition() {
 	b.waitFor(`document.querySelector('.docs h1').textContent === 'Build a checkout' && scrollY === 0`)
 	eval[any](b, `history.back()`)
 	b.waitFor(fmt.Sprintf(`document.querySelector('.docs h1').textContent === 'How Stockade works' && Math.round(scrollY) === %d`, position))
+}
+
+func (b *browser) checkLinkToSection() {
+	for _, link := range []string{"/docs/operations/security.md#roles", "/#/docs/operations/security#roles"} {
+		b.visit(link, `scrollY > 0 && `+isInWindow("#docs-roles"))
+	}
+}
+
+func (b *browser) checkManualQuestion() {
+	b.searchManual("node n2 is down" + kb.Enter)
+	b.waitFor(`document.querySelector('.docs h1').textContent.startsWith('StockadeDown')`)
 }
 
 func (b *browser) checkManualOnPhone() {

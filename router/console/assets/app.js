@@ -27,7 +27,7 @@ const pages = [
   [/^cluster$/, cluster],
   [/^after\/([^?]+)/, after],
   [/^totals(?:\?.*)?$/, totals],
-  [/^docs\/([^?]+)\??(.*)$/, docs],
+  [/^docs\/([^?#]+)[?#]?(.*)$/, docs],
   [/^diary(?:\?.*)?$/, diary],
   [/^find\/?(.*)$/, find],
   [/^group-wall\/(.+)$/, (name) => wall([], name)],
