@@ -12,7 +12,7 @@ func (b *browser) checkErasureOfWaitingBuyer() {
 	b.clickButton("Release")
 	b.fill("dialog[open] [name=reason]", "erasure")
 	b.clickButton("Release reservation")
-	b.waitFor(`document.querySelector('.story .badge')?.textContent === 'Canceled'`)
+	b.waitFor(`document.querySelector('.story .badge')?.textContent === 'Waitlist entry ended'`)
 	b.clickButton("Erase personal data")
 	b.clickButton("Erase permanently")
 	b.waitForMessage("Personal data erased for zoe.")

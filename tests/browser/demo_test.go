@@ -1,15 +1,33 @@
 package browser
 
-import "net/http"
+import (
+	"net/http"
+
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/chromedp"
+)
 
 // checkDemoHasNoDeadEnd checks the states in which a visitor of the demo could be stuck. It ends the demo's sales.
 func (b *browser) checkDemoHasNoDeadEnd() {
 	b.runSteps(
 		step{"only leader", b.checkFailoverButtonOfOnlyLeader},
 		step{"sale with a node down", b.checkSaleWithNodeDown},
+		step{"erasure with a node down", b.checkErasureWithNodeDown},
 		step{"outage", b.checkStartAfterOutage},
 		step{"first token", b.checkFirstTokenInDemo},
 	)
+}
+
+// outlastElections gives the page's requests a long timeout until the current step ends.
+func (b *browser) outlastElections() {
+	t := b.t
+	setHeaders := func(headers network.Headers) {
+		if _, err := chromedp.Call(b.ctx, network.SetExtraHTTPHeaders, network.SetExtraHTTPHeadersParams{Headers: headers}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setHeaders(network.Headers{"X-Timeout-Ms": requestTimeoutMs})
+	t.Cleanup(func() { setHeaders(network.Headers{}) })
 }
 
 // checkFailoverButtonOfOnlyLeader checks that the button offers another node if the console's own node leads every shard.
@@ -27,6 +45,7 @@ func (b *browser) checkFailoverButtonOfOnlyLeader() {
 
 // checkStartAfterOutage checks that the Sale page can start the killed nodes while it has no SKU to show.
 func (b *browser) checkStartAfterOutage() {
+	b.visit("/#/", consolePages[0].ready)
 	killed := []string{"n2", "n3"}
 	for _, node := range killed {
 		b.callAPI(http.MethodPost, b.adminURL+"/v1/demo/"+node+"/kill", "", nil)

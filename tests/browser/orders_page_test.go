@@ -28,7 +28,6 @@ func (b *browser) checkOrderFigures() {
 	}
 	b.visit("/#/find/"+id, `document.querySelector('.story')`)
 	b.expectInStory("Ordered: 9 × vase", "Shipped: 4 × vase", "Canceled or exchanged: 5 × vase", "Returned: 2 × vase", "your store’s own system")
-	b.visit("/#/find/W-9", `document.body.innerText.includes('search for the buyer ID on its card instead')`)
 }
 
 // checkSharedLimit shows a buyer who has bought two sizes of a limit group.

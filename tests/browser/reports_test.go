@@ -28,8 +28,13 @@ func (b *browser) checkOrderLookup() {
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/confirm", "", nil)
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/ship", "", nil)
 	b.mustReserve(`{"sku":"scarf","quantity":2,"reference":"order-4711","buyer_id":"caller"}`)
+	for part, order := range map[string]string{"Mueller, Anna": "W-10024", "w 10023": "W-10023"} {
+		b.openSearch(url.PathEscape(part))
+		b.clickButton("Show similar orders")
+		b.expectInStory(order)
+	}
 	for _, c := range [][2]string{
-		{"#w-10023", "Expired without confirmation"}, {"w-10024", "Shipped: 2 × scarf"}, {strings.ToUpper(paid), "Confirmed"}, {"Mueller, Anna", "W-10024"}, {"w 10023", "Expired"},
+		{"#w-10023", "Expired without confirmation"}, {"w-10024", "Shipped: 2 × scarf"}, {strings.ToUpper(paid), "Confirmed"},
 		{"W-99", "The order may still be valid. Try the exact buyer ID"}, {"order-4711", "2 units reserved"},
 	} {
 		b.visit("/#/find/"+url.PathEscape(c[0]), fmt.Sprintf(`document.querySelector('main').innerText.includes(%q)`, c[1]))

@@ -61,7 +61,7 @@ func (b *browser) checkRoles(adminSecret string) {
 	b.visit("/#/diary", `document.querySelector('.diary')?.textContent.includes('Created token a-staffRole: staff')`)
 }
 
-// checkRestrictedToken checks that a token with a SKU prefix gets an explanation, and no button except Sign out. The
+// checkRestrictedToken checks that a token with a SKU prefix gets an explanation, and no button that changes anything. The
 // manual and a wallboard of the token's SKUs still work.
 func (b *browser) checkRestrictedToken(adminSecret string) {
 	const explained = `document.querySelector('main h1')?.textContent === 'This token cannot use the console'`
@@ -74,10 +74,7 @@ func (b *browser) checkRestrictedToken(adminSecret string) {
 	} {
 		eval[any](b, fmt.Sprintf(`location.hash = %q`, p.path))
 		b.waitFor(p.ready)
-		want := "Sign out"
-		if p.name == "wall" {
-			want = "Full screen"
-		}
+		want := map[string]string{"wall": "Full screen", "manual": "Sign out", "cluster": "Sign out,Open wallboard"}[p.name]
 		b.waitFor(fmt.Sprintf(`%s.map((e) => e.textContent).join() === %q`, displayedButtons, want))
 	}
 }

@@ -5,9 +5,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/chromedp/cdproto/network"
-	"github.com/chromedp/chromedp"
 )
 
 // TestSaleDialogs prepares, interrupts and reviews sales. Correct work must meet no question, and a dialog must have the controls
@@ -307,13 +304,7 @@ func (b *browser) checkExportOfProduct() {
 
 // checkSaleWithNodeDown resumes an interrupted draw and prepares the next drop, while a node of the demo is down.
 func (b *browser) checkSaleWithNodeDown() {
-	setHeaders := func(headers network.Headers) {
-		if _, err := chromedp.Call(b.ctx, network.SetExtraHTTPHeaders, network.SetExtraHTTPHeadersParams{Headers: headers}); err != nil {
-			b.t.Fatal(err)
-		}
-	}
-	setHeaders(network.Headers{"X-Timeout-Ms": requestTimeoutMs})
-	defer setHeaders(network.Headers{})
+	b.outlastElections()
 	b.callAPI("POST", b.adminURL+"/v1/demo/n2/kill", "", nil)
 	b.createProduct("cloak", b.drawSince(time.Minute))
 	b.callAPI("POST", b.adminURL+"/v1/bulk", `{"prefix":"cloak-","paused":true}`, nil)

@@ -44,3 +44,30 @@ func (s shopPage) checkTooFewPairs() {
 	s.waitForText("1 × Trail shoe, size 43")
 	s.screenshotPage("shop-without-socks")
 }
+
+// checkSecondCart reserves a pair while the socks are paused, and then checks out another size on the product page.
+func (s shopPage) checkSecondCart() {
+	s.callAPI(http.MethodPost, s.adminURL+"/v1/skus/socks/pause", "", nil)
+	s.openProductPage()
+	s.click("[name=socks]")
+	s.enter("kai", "shoe-41")
+	s.waitForText("We removed the socks from your cart, because they are not on sale right now.")
+
+	askForOtherSize := func() {
+		s.click("header a")
+		s.waitForText("You have an open checkout")
+		s.enter("kai", "shoe-42")
+		s.waitForText("Replace your cart?")
+	}
+	askForOtherSize()
+	s.checkViewModes("shop-replace-cart")
+	s.click(".message a")
+	s.waitForText("Your cart is reserved")
+	s.waitForText("1 × Trail shoe, size 41")
+
+	askForOtherSize()
+	s.clickButton("Replace the cart")
+	s.waitForText("Your cart is reserved")
+	s.waitForText("1 × Trail shoe, size 42")
+	s.expectNotOnPage("size 41", "We removed the socks")
+}

@@ -97,6 +97,7 @@ func TestShopLaunch(t *testing.T) {
 		step{"blank name", s.checkBlankName},
 		step{"too few pairs", s.checkTooFewPairs},
 		step{"size comes back", s.checkSizeComesBack},
+		step{"second cart", s.checkSecondCart},
 	)
 }
 

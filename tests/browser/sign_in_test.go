@@ -24,9 +24,11 @@ func TestSignIn(t *testing.T) {
 	admin := b.createToken("boss", "admin", "")
 	b.runSteps(
 		step{"unknown page of the manual", b.checkUnknownManualPage},
+		step{"blank token", b.checkBlankToken},
 		step{"curly quotes", func() { b.checkTokenInCurlyQuotes(admin) }},
 		step{"revoked token", func() { b.checkRevokedToken(admin) }},
 		step{"link to the wallboard", func() { b.checkWallboardOfPrefix(admin) }},
+		step{"typed wallboard", func() { b.checkTypedWallboard(admin) }},
 		step{"stop on wallboards", func() { b.checkStopOnWallboards(admin) }},
 	)
 }
@@ -66,6 +68,13 @@ func (b *browser) checkUnknownManualPage() {
 	b.checkViewModes("unknown-manual-page")
 }
 
+func (b *browser) checkBlankToken() {
+	b.visit("/#/skus", "true")
+	b.signIn("   ")
+	b.waitFor(`document.querySelector('#token').open && document.querySelector('#token-refused').textContent.startsWith('The token is blank')`)
+	b.screenshotViewport("light-blank-token")
+}
+
 func (b *browser) checkTokenInCurlyQuotes(admin string) {
 	b.visit("/#/skus", "true")
 	b.signIn("“" + admin + "”")
@@ -76,15 +85,17 @@ func (b *browser) checkTokenInCurlyQuotes(admin string) {
 	b.waitForText("Signed in as boss")
 }
 
-// checkRevokedToken checks that the orders leave the screen with the token, and return with another token.
+// checkRevokedToken checks that the orders and their dialog leave the screen with the token. The orders return with another token.
 func (b *browser) checkRevokedToken(admin string) {
 	const showsOrder = `document.querySelector('main').textContent.includes('W-31')`
 	b.visit("/#/find/ann?token="+b.createToken("leaver", "staff", admin), showsOrder)
 	b.waitForText("Signed in as leaver")
+	b.clickButton("Release")
+	b.waitForText("for ann will be canceled")
 	b.callAPIAs(admin, http.MethodDelete, "/v1/cluster/tokens/leaver")
 	b.waitFor(tokenIsRejected + " && !" + showsOrder)
 	b.clickButton("Cancel")
-	b.waitFor(`document.querySelector('main h1')?.textContent === 'You are not signed in' && !document.querySelector('#token').open`)
+	b.waitFor(`document.querySelector('main h1')?.textContent === 'You are not signed in' && !document.querySelector('dialog[open]')`)
 	b.checkViewModes("signed-out")
 	shown := eval[string](b, `document.body.innerText`)
 	for _, untrue := range []string{"not responding", "Signed in as", "Connecting"} {
@@ -103,6 +114,22 @@ func (b *browser) checkWallboardOfPrefix(admin string) {
 	b.checkViewModes("restricted")
 	b.click(`main a[href^="#/wall/"]`)
 	b.waitForTexts(".tiles h1", "outlet-hat", "outlet-scarf")
+}
+
+// checkTypedWallboard opens a wallboard of a SKU that is not selling, whose name the page must not reveal.
+func (b *browser) checkTypedWallboard(admin string) {
+	b.visit("/#/?token="+b.createToken("screen", "monitor", admin), `document.body.innerText.includes('can open only wallboards')`)
+	if eval[bool](b, `document.documentElement.outerHTML.includes('outlet-')`) {
+		b.t.Error("the page names a SKU that is not selling, want it to reveal no catalog")
+	}
+	b.checkViewModes("monitor")
+	b.fill("main [name=sku]", "outlet-hta")
+	b.clickButton("Open wallboard")
+	b.waitForText("SKU not found")
+	b.click(`main a[href="#/skus"]`)
+	b.fill("main [name=sku]", " outlet-hat ")
+	b.clickButton("Open wallboard")
+	b.waitForTexts(".tiles h1, .tiles .number", "outlet-hat", "50")
 }
 
 // checkStopOnWallboards checks that an open wallboard shows the start and the end of a stop, whatever its token.

@@ -72,7 +72,8 @@ const ORDER_STATUS = {
 };
 
 // orderBadge returns the badge for the status of a reservation. For a confirmed order, it says how much has shipped.
-export function orderBadge(/** @type {import('./fulfillment.js').Order} */ order) {
+export function orderBadge(/** @type {import('./fulfillment.js').Order & {never_offered?: boolean}} */ order) {
+  if (order.never_offered) return fixedBadge({label: 'Waitlist entry ended', tone: 'neutral'});
   if (order.status === 'confirmed') return fixedBadge(fulfillmentStatus(order));
   return fixedBadge(ORDER_STATUS[order.status] ?? {label: order.status, tone: 'neutral'});
 }

@@ -1,7 +1,7 @@
 // The buyers of the orders that a search has found, with their limits and the actions for them. IDs that differ in letter
 // case belong to different buyers, so everything here uses only an order's exact buyer ID.
 import {groupListLink} from './limit-group.js';
-import {ask, count, el, json, newKey, request, say, skuLink, skuPath, units} from './ui.js';
+import {ask, count, el, joinWithAnd, json, newKey, request, say, skuLink, skuPath, units} from './ui.js';
 
 const MAX_BUYERS = 12;
 const MAX_SKUS_PER_BUYER = 12;
@@ -28,13 +28,17 @@ function unknownSpellingCard(orderCount, searched) {
       'To see that buyer’s limits or erase their data, search for the exact buyer ID from your store’s records.'));
 }
 
-// erasureWithoutOrders offers to erase a searched text that no listed order has as its buyer ID. The audit log and the limits
-// can keep an ID for longer than the orders do.
-export function erasureWithoutOrders(searched, hasOtherOrders, onChange) {
-  const otherBuyers = hasOtherOrders ? ' To erase the buyer of an order above, search for the buyer ID on its card instead.' : '';
-  return el('p.actions.as-staff', {},
-    el('span.note', {}, `If you searched for a buyer ID, it may still be in the audit log or count toward a limit.${otherBuyers}`),
-    el('button', {onclick: () => askErase(searched, [], onChange)}, 'Erase this buyer ID'));
+// erasureOffer returns the elements that offer an erasure if no buyer's card does. The audit log and the limits can keep a buyer ID
+// for longer than the orders do. A text that identifies an order is not a buyer ID, so erasing it would leave that order's buyer.
+export function erasureOffer(orders, searched, onChange) {
+  if (orders.some((order) => !order.matchesBuyer && !order.buyer_id)) {
+    return [el('p.note.as-staff', {}, 'To erase a buyer whose ID is not shown, search for the buyer ID from your store’s records.')];
+  }
+  if (orders.some((order) => !order.matchesBuyer || order.buyer_id === searched)) return [];
+  const otherSpellings = orders.length > 0 ? ' The orders above have another spelling, and keep their buyer ID.' : '';
+  return [el('p.actions.as-staff', {},
+    el('span.note', {}, `If “${searched}” is a buyer ID, it may still be in the audit log or count toward a limit.${otherSpellings}`),
+    el('button', {onclick: () => askErase(searched, [], onChange)}, 'Erase this buyer ID'))];
 }
 
 // readLimit returns a buyer's use of a SKU's limit, with the SKU's limit group. It returns nothing if the SKU has no limit.
@@ -89,7 +93,7 @@ function askReset(buyer, limit, onChange) {
 
 function askErase(buyer, orders, onChange) {
   ask({
-    title: `Erase personal data for ${buyer}?`,
+    title: `Erase the buyer ID “${buyer}”?`,
     text: 'The buyer ID is removed from all orders and audit log entries that have exactly this spelling, and the buyer’s limits are reset. ' +
       'The orders are kept. This can’t be undone.',
     send: 'Erase permanently',
@@ -99,8 +103,9 @@ function askErase(buyer, orders, onChange) {
         throw new Error('This buyer has open reservations. Release them first.');
       }
       const {erased, silent} = await json('POST', 'v1/buyers/erase', {body: {buyer_id: buyer}});
+      onChange();
       if (silent.length > 0) {
-        throw new Error(`No order has this buyer ID now, but it may remain in the audit log because ${silent.join(', ')} ` +
+        throw new Error(`No order has this buyer ID now, but it may remain in the audit log because ${joinWithAnd(silent)} ` +
           'did not respond. Erase it again when all nodes are up.');
       }
       if (erased > 0) {
@@ -110,7 +115,6 @@ function askErase(buyer, orders, onChange) {
       } else {
         say(`No orders were changed, because none has the buyer ID “${buyer}”. It may have been erased already.`, true);
       }
-      onChange();
     },
   });
 }

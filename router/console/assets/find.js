@@ -1,7 +1,7 @@
 // What became of an order, or of all that somebody has asked for, as a line in time: for those who answer the phone.
 import {ask, attempt, duration, el, field, json, say, skuLink, skuPath, stamp, text, units} from './ui.js';
 import {orderBadge} from './badges.js';
-import {buyerCards, erasureWithoutOrders, hasUnknownSpelling} from './buyers.js';
+import {buyerCards, erasureOffer, hasUnknownSpelling} from './buyers.js';
 import {linesToPack, orderHistory} from './fulfillment.js';
 import {live} from './live.js';
 import {pageReader} from './page-reads.js';
@@ -45,12 +45,13 @@ async function search(read, who) {
   };
   // A reservation ID needs no scan of the orders.
   const withID = /^r-[0-9a-z]+$/i.test(bare) ? await together([read(`v1/reservations/${bare.toLowerCase()}`).then((r) => [r])]) : [];
-  if (withID.length) return {list: withID};
+  if (withID.length) return {list: withID, similar: []};
   const exact = await together([
     ...spellings.filter((s) => /^[!-~]{1,128}$/.test(s)).map((s) => by('key', s)), by('reference', who, 'any'), by('buyer', who, 'any'),
     ...[...new Set([who, who.toLowerCase()])].map((s) => by('buyer', s)), // erasing and resetting need the exact buyer ID
   ]);
-  return exact.length || bare.length < 3 ? {list: exact, incompleteUntil} : {list: await together([by('reference', bare, 'part'), by('buyer', bare, 'part')]), partly: true, incompleteUntil};
+  const similar = exact.length || bare.length < 3 ? [] : await together([by('reference', bare, 'part'), by('buyer', bare, 'part')]);
+  return {list: exact, similar, incompleteUntil};
 }
 
 // skuHint returns a link to the page of the SKU with this name. It returns nothing if the SKU cannot be read.
@@ -59,30 +60,46 @@ const skuHint = (read, name) => read(skuPath(name)).then(
   () => [],
 );
 
+const limitNote = (orders) => (orders.some((r) => r.cut) ? ` More than ${MOST} orders match. Only the oldest are shown.` : '');
+
+// similarOffer returns a button that calls show. A complete value, such as W-10, is also a part of other customers' values, so
+// partial matches appear only on request.
+const similarOffer = (show) => el('p.actions', {},
+  el('span.note', {}, 'Did you enter only a part of the order number or buyer ID?'),
+  el('button', {onclick: show}, 'Show similar orders'));
+
 export function find(/** @type {string} */ asked = '') {
   const read = pageReader();
-  const [stories, people] = [el('div'), el('div')];
+  const [stories, people] = [el('div.stories'), el('div')];
   const found = el('p', {role: 'status'}, 'Search by order number, buyer ID or reservation ID. To list the orders of a SKU, open the SKU’s page.');
   const known = el('p.note');
   const button = el('button.main', {}, 'Search');
   const input = el('input', {type: 'search', name: 'who', value: asked, required: true, maxLength: 255, size: 28, ariaLabel: 'Search orders', placeholder: 'Order, buyer or reservation'});
+  let expanded = ''; // The search whose similar orders are shown, so that they stay after a release.
+  const showSimilar = (who, orders) => {
+    expanded = who;
+    const caution = `These orders only resemble “${who}”, so they may belong to other customers.${limitNote(orders)}`;
+    stories.replaceChildren(el('p.notice', {}, caution), ...orders.map((r) => story(r, again)));
+  };
   const look = async () => {
     const who = input.value.trim();
     if (!who) return;
     history.replaceState(null, '', `#/find/${encodeURIComponent(who)}`);
     for (const part of [stories, people]) part.replaceChildren();
     text(found, 'Searching…');
-    const {list, partly, incompleteUntil} = await retryOn('shard-unavailable', ELECTION_LIMIT_MS, () => search(read, who));
-    const hint = partly || !list.length ? await skuHint(read, who) : [];
+    const {list, similar, incompleteUntil} = await retryOn('shard-unavailable', ELECTION_LIMIT_MS, () => search(read, who));
+    const hint = list.length ? [] : await skuHint(read, who);
     stories.replaceChildren(...list.map((r) => story(r, again)));
     const sum = (status) => units(list.filter((r) => r.status === status).reduce((n, r) => n + r.lines.reduce((m, l) => m + l.quantity, 0), 0));
-    const cut = list.some((r) => r.cut) ? ` More than ${MOST} orders match. Only the oldest are shown.` : '';
     const older = incompleteUntil ? ` Orders confirmed up to ${stamp(incompleteUntil)} can be found only by reservation ID, idempotency key or exact buyer ID.` : '';
     text(found, !list.length ? `No orders found for “${who}”. The order may still be valid. Try the exact buyer ID or the reservation ID, and check your store’s records.${older}`
-      : partly ? `No exact match for “${who}”. Showing partial matches.${cut}` : `${units(list.length, 'order')} found: ${sum('reserved')} reserved, ${sum('confirmed')} sold.${cut}`);
+      : `${units(list.length, 'order')} found: ${sum('reserved')} reserved, ${sum('confirmed')} sold.${limitNote(list)}`);
     if (hint.length) found.append(' ', ...hint);
-    if (!list.some((r) => r.id === who.toLowerCase() || (!partly && r.buyer_id === who))) stories.append(erasureWithoutOrders(who, list.length > 0, again));
-    if (!partly) people.replaceChildren(...await buyerCards(list, who, again));
+    if (similar.length) stories.append(similarOffer(() => showSimilar(who, similar)));
+    stories.append(...erasureOffer(list, who, again));
+    if (similar.length && expanded === who) showSimilar(who, similar);
+    else expanded = '';
+    people.replaceChildren(...await buyerCards(list, who, again));
   };
   const again = () => attempt(button, look, (message) => text(found, message));
   if (asked) again();
@@ -103,11 +120,14 @@ function story(r, again) {
   const [end, expires] = [Date.parse(r.ended_at), Date.parse(r.expires_at)];
   const sold = r.status === 'confirmed';
   const toPack = linesToPack(r);
-  const {ordered, canceled, returned} = sold ? orderHistory(r) : {ordered: r.lines.filter((l) => l.quantity), canceled: [], returned: []};
+  const {ordered, canceled, returned} = sold ? orderHistory(r) : {ordered: null, canceled: [], returned: []};
+  const items = ordered ?? r.lines.filter((l) => l.quantity);
+  const hadUnits = r.status !== 'waiting' && !r.never_offered;
   const steps = [
-    [r.created_at, r.status === 'waiting' ? 'Joined the waitlist' : sold && end === expires ? 'Reserved' : `Reserved until ${stamp(r.expires_at)}`, r.revision ? ' (modified later)' : ''],
-    r.status === 'expired' && [r.ended_at, el('b', {}, 'Expired without confirmation.'), ' The units were released. If the customer was charged, your store either never confirmed the reservation or tried to confirm it too late.'],
-    r.status === 'canceled' && [r.ended_at, el('b', {}, 'Canceled.'), ' The units were released.'],
+    [r.created_at, !hadUnits ? 'Joined the waitlist' : sold && end === expires ? 'Reserved' : `Reserved until ${stamp(r.expires_at)}`, r.revision ? ' (modified later)' : ''],
+    r.never_offered && [r.ended_at, el('b', {}, r.status === 'expired' ? 'Waitlist entry expired.' : 'Removed from the waitlist.'), ' No units were ever reserved.'],
+    hadUnits && r.status === 'expired' && [r.ended_at, el('b', {}, 'Expired without confirmation.'), ' The units were released. If the customer was charged, your store either never confirmed the reservation or tried to confirm it too late.'],
+    hadUnits && r.status === 'canceled' && [r.ended_at, el('b', {}, 'Canceled.'), ' The units were released.'],
     sold && [r.ended_at, el('b', {}, end > expires ? 'Confirmed after expiry (late payment accepted)' : 'Confirmed')],
     r.ready_at && [r.ready_at, 'All items in stock'], r.backordered && [null, 'Backordered: ', ...lines(r.backordered)],
     r.shipped && [null, el('b', {}, 'Shipped: '), ...lines(r.shipped)],
@@ -119,7 +139,7 @@ function story(r, again) {
   const buyer = hasUnknownSpelling(r) ? 'Buyer ID spelled differently' : r.buyer_id;
   const identifiers = [buyer, r.reference && r.id].filter(Boolean).join(' · ');
   return el('section.story.card', {}, el('div.title', {}, el('h2', {}, r.reference ?? r.id), orderBadge(r), free),
-    identifiers ? el('p.note', {}, identifiers) : null, ordered.length ? el('p', {}, sold ? el('b', {}, 'Ordered: ') : null, ...lines(ordered)) : null,
+    identifiers ? el('p.note', {}, identifiers) : null, items.length ? el('p', {}, sold ? el('b', {}, ordered ? 'Ordered: ' : 'Remaining items: ') : null, ...lines(items)) : null,
     el('ol', {}, ...steps.map(([at, ...what]) => el('li', {}, el('span.note', {}, at ? stamp(at) : '–'), el('span', {}, ...what)))),
     sold ? el('p.note', {}, 'Cancellations, shipments and returns are made in your store’s own system.') : null);
 }

@@ -29,6 +29,9 @@ const unitsBySKU = (/** @type {Line[]} */ lines = []) => new Map(lines.map((line
 
 // orderHistory returns the lines that a confirmed order has had, and those that were canceled before or returned after their
 // shipment. The API's "returned" is the sum of those two, and its "lines" exclude that sum.
+//
+// Stockade stores an exchange as a cancellation of one SKU and a sale of another. The ordered lines are null if an order has
+// both, because their sum could count an exchanged unit twice.
 export function orderHistory(/** @type {Order} */ order) {
   const remaining = unitsBySKU(order.lines);
   const shipped = unitsBySKU(order.shipped);
@@ -44,7 +47,8 @@ export function orderHistory(/** @type {Order} */ order) {
       if (quantity > 0) history[kind].push({sku, quantity});
     }
   }
-  return history;
+  const mayHaveExchange = history.canceled.length > 0 && history.ordered.length > 1;
+  return mayHaveExchange ? {...history, ordered: null} : history;
 }
 
 // linesToPack returns the unshipped goods of an order that are not backordered.

@@ -1,10 +1,21 @@
 // The page that a token with a SKU prefix, or with the role monitor, gets instead of the pages that need all of the cluster's data.
-import {el, text} from './ui.js';
+import {el, field, text} from './ui.js';
 import {live} from './live.js';
 import {pageReader, repeatWhileVisible} from './page-reads.js';
 import {MAX_WALL_SKUS, onWall} from './wall.js';
 
 const LIST_INTERVAL_MS = 10_000;
+
+// wallboardForm opens the wallboard of a typed SKU. It suggests no names, because a shared link must not reveal the catalog.
+function wallboardForm() {
+  const open = (event) => {
+    event.preventDefault();
+    location.hash = onWall([event.target.elements.sku.value.trim()]);
+  };
+  return el('form.search', {onsubmit: open},
+    field('SKU', {name: 'sku', required: true, pattern: '.*\\S.*', title: 'The exact name of a SKU', autocomplete: 'off'}),
+    el('button.main', {}, 'Open wallboard'));
+}
 
 export function restricted() {
   const [reason, needed] = live.isRestricted
@@ -15,6 +26,7 @@ export function restricted() {
   const element = el('div.empty', {},
     el('h1', {}, 'This token cannot use the console'),
     el('p', {}, reason),
+    wallboardForm(),
     offer,
     el('p', {}, `For the other pages, ask your operator for a token ${needed}. Then click `, el('b', {}, 'Sign out'),
       ', and sign in with the new token.'));

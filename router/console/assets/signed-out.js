@@ -3,6 +3,13 @@
 import {askToken, el} from './ui.js';
 import {live} from './live.js';
 
+// A dialog can show the same data as the page, such as a buyer's ID.
+addEventListener('unauthorized', () => {
+  for (const dialog of document.querySelectorAll('dialog')) {
+    if (dialog.id !== 'token') dialog.close();
+  }
+});
+
 export function signedOut() {
   const element = el('div.empty', {},
     el('h1', {}, 'You are not signed in'),

@@ -239,6 +239,12 @@ export function askToken(why = '', wanted = false) {
     dialog.showModal();
     const input = dialog.querySelector('input');
     input.value = '';
+    input.form.onsubmit = (event) => {
+      if (event.submitter?.value !== 'in' || input.value.trim()) return;
+      event.preventDefault();
+      text(document.getElementById('token-refused'), 'The token is blank. Enter the API token that your operator gave you.');
+      input.select();
+    };
     dialog.addEventListener('close', () => {
       declined = dialog.returnValue !== 'in';
       if (!declined) sessionStorage.setItem('token', input.value.trim());
@@ -300,6 +306,7 @@ export function ask({title, text: why, fields = [], send, danger = false, done, 
       await done(Object.fromEntries(new FormData(form)));
       dialog.close();
     }, (message) => {
+      if (!dialog.open) say(message, true); // For example, a rejected token has closed the dialog.
       text(wrong, message);
       button.scrollIntoView({block: 'nearest'}); // The message is above the button, and may have pushed it out of view.
     });
