@@ -6,6 +6,7 @@ import (
 	"weak"
 
 	"stockade/allocator/ledger"
+	"stockade/internal/skuname"
 )
 
 // sortedSKUCache caches the sorted SKU names of a state. It is filled by the first ListSKUs call, and rebuilt after
@@ -73,6 +74,6 @@ func (f *FSM) freezeWithSortedSKUs() (*ledger.View, ledger.SKUIndex) {
 	if state != l.state {
 		l.state, l.names = state, ledger.SKUIndex{}
 	}
-	l.names = l.names.ExtendedTo(view)
+	l.names = l.names.ExtendedTo(view, skuname.Hash)
 	return view, l.names
 }

@@ -14,6 +14,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/skuname"
 	"stockade/tests/harness/ledgertest"
 )
 
@@ -82,14 +83,14 @@ func TestListing(t *testing.T) {
 		units[id] = allocator.Quantity(i + 1)
 		names = append(names, id)
 		if i%70 == 0 { // Extend the index while SKUs are being added.
-			order = order.ExtendedTo(s.Freeze())
+			order = order.ExtendedTo(s.Freeze(), skuname.Hash)
 		}
 	}
 	slices.Sort(names)
 	s.mustApply(&allocator.Adjust{SKU: names[0], Delta: 5, Key: s.nextKey(), Reason: "found"})
 	units[names[0]] += 5
 	view := s.Freeze()
-	order = order.ExtendedTo(view)
+	order = order.ExtendedTo(view, skuname.Hash)
 	list := func(prefix string, after allocator.SKU, limit int) (rows []allocator.SKUSummary) {
 		for sku := range view.AnchoredSKURows(order, prefix, after) {
 			rows = append(rows, sku.Summary())
@@ -429,7 +430,7 @@ func TestWatchedFollowsThePolicies(t *testing.T) {
 // listAnchoredSKUs returns the SKUs that a shard anchors.
 func listAnchoredSKUs(s *ledger.State) (all []allocator.SKUSummary) {
 	view := s.Freeze()
-	for sku := range view.AnchoredSKURows(ledger.SKUIndex{}.ExtendedTo(view), "", "") {
+	for sku := range view.AnchoredSKURows(ledger.SKUIndex{}.ExtendedTo(view, skuname.Hash), "", "") {
 		all = append(all, sku.Summary())
 	}
 	return all

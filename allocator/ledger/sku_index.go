@@ -15,12 +15,13 @@ import (
 // concurrent use.
 type SKUIndex struct {
 	sortedBuckets     []uint32
-	numBucketsScanned int // The index covers the buckets with numbers below this.
+	nameHashes        []uint32 // The hash of each name, in the order of sortedBuckets.
+	numBucketsScanned int      // The index covers the buckets with numbers below this.
 }
 
 // ExtendedTo returns an index that also contains the buckets added up to view v. The view must come from the same
-// state as all earlier views, and must not be older than them.
-func (n SKUIndex) ExtendedTo(v *View) SKUIndex {
+// state as all earlier views, and must not be older than them. Every call must pass the same hashName.
+func (n SKUIndex) ExtendedTo(v *View, hashName func(string) uint32) SKUIndex {
 	var added []uint32
 	for bucketNo := n.numBucketsScanned; bucketNo < v.stock.buckets.Len(); bucketNo++ {
 		if v.stock.buckets.At(uint32(bucketNo)).isAnchor {
@@ -32,17 +33,35 @@ func (n SKUIndex) ExtendedTo(v *View) SKUIndex {
 		return n
 	}
 	slices.SortFunc(added, func(a, b uint32) int { return cmp.Compare(v.skuOfBucket(a), v.skuOfBucket(b)) })
-	all := make([]uint32, 0, len(n.sortedBuckets)+len(added))
-	rest := n.sortedBuckets
+	size := len(n.sortedBuckets) + len(added)
+	buckets, hashes := make([]uint32, 0, size), make([]uint32, 0, size)
+	copied := 0
 	for _, bucketNo := range added {
-		at := v.searchByName(rest, v.skuOfBucket(bucketNo))
-		all = append(all, rest[:at]...)
-		all = append(all, bucketNo)
-		rest = rest[at:]
+		name := v.skuOfBucket(bucketNo)
+		at := copied + v.searchByName(n.sortedBuckets[copied:], name)
+		buckets = append(buckets, n.sortedBuckets[copied:at]...)
+		buckets = append(buckets, bucketNo)
+		hashes = append(hashes, n.nameHashes[copied:at]...)
+		hashes = append(hashes, hashName(string(name)))
+		copied = at
 	}
-	all = append(all, rest...)
-	n.sortedBuckets = all
+	buckets = append(buckets, n.sortedBuckets[copied:]...)
+	hashes = append(hashes, n.nameHashes[copied:]...)
+	n.sortedBuckets, n.nameHashes = buckets, hashes
 	return n
+}
+
+// FilterByHash returns the part of the index whose names have a matching hash. It reads no bucket, so it needs only a few
+// milliseconds for a million SKUs. The result must not be extended.
+func (n SKUIndex) FilterByHash(matches func(hash uint32) bool) SKUIndex {
+	var part SKUIndex
+	for i, hash := range n.nameHashes {
+		if matches(hash) {
+			part.sortedBuckets = append(part.sortedBuckets, n.sortedBuckets[i])
+			part.nameHashes = append(part.nameHashes, hash)
+		}
+	}
+	return part
 }
 
 // UnfrozenView returns a view of the live state, which is valid only until the state changes. It also reports

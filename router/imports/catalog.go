@@ -11,6 +11,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"stockade/allocator"
+	"stockade/internal/skuname"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/stockfile"
@@ -18,39 +19,43 @@ import (
 )
 
 // Two rules compare a file with the SKUs that it does not name. A new SKU may be another spelling of one of them, and a count
-// may be meant to cover them. One list serves both. Unless it must name the omitted SKUs, the shards return only the
-// SKUs that may resemble a new one.
+// may be meant to cover them. Each rule lists only its own candidates, so that the count of one store does not read the
+// other stores.
 
-// unnamedSKUs describes the existing SKUs that no row of the file names.
-type unnamedSKUs struct {
+// similarNames describes the existing SKUs that resemble a new one, and that no row of the file names.
+type similarNames struct {
+	bySpelling  map[string]string // The keys are results of skuname.Fold.
 	isAmbiguous map[string]bool   // The keys of bySpelling that several SKUs have.
-	bySpelling  map[string]string // Those that resemble a new SKU, by the result of foldSKU.
-	omitted     []string          // Those that a complete count would have named, unless they are newer.
-	hasPrefix   bool              // One of them starts with the parameter prefix.
 }
 
-// compareWithCatalog returns the existing SKUs that resemble new ones, by the result of foldSKU. It also adds the rows for the
+// compareWithCatalog returns the existing SKUs that resemble new ones, by the result of skuname.Fold. It also adds the rows for the
 // parameter missing.
-func (im *Import) compareWithCatalog(ctx context.Context, existing map[string]*currentSKU) (similar map[string]string, err error) {
+func (im *Import) compareWithCatalog(ctx context.Context, existing map[string]*currentSKU) (map[string]string, error) {
 	isNewSpelling := make(map[string]bool)
 	for i, row := range im.File.Rows {
 		if s := &im.steps[i]; s.err == nil && s.Outcome == api.ImportCreated && !im.Allowed.Has(api.ObjectionSimilarSKU) {
-			isNewSpelling[foldSKU(row.SKU)] = true
+			isNewSpelling[skuname.Fold(row.SKU)] = true
 		}
 	}
 	if im.RecordsInventoryCounts && im.ReportsOmitted && !im.ZeroesMissing {
 		im.omittedCount = im.countOmittedSKUs(ctx, existing)
 	}
-	if len(isNewSpelling) == 0 && !im.ZeroesMissing {
-		return nil, nil
+	similar, err := im.searchForSpellings(ctx, isNewSpelling)
+	if err == nil && im.ZeroesMissing {
+		err = im.planMissingSKUs(ctx, existing)
 	}
-	unnamed, err := im.readUnnamedSKUs(ctx, isNewSpelling)
-	if err != nil || !im.ZeroesMissing {
-		return unnamed.bySpelling, err
+	return similar.bySpelling, err
+}
+
+// planMissingSKUs adds the rows for the parameter missing. existing contains the existing SKUs of the file.
+func (im *Import) planMissingSKUs(ctx context.Context, existing map[string]*currentSKU) error {
+	omitted, isPrefixUsed, err := im.listOmittedSKUs(ctx)
+	if err != nil {
+		return err
 	}
 	hasPrefix := func(row *stockfile.Row) bool { return strings.HasPrefix(row.SKU, im.CountedPrefix) }
-	if !unnamed.hasPrefix && !slices.ContainsFunc(im.File.Rows, hasPrefix) {
-		return nil, &router.Invalid{Errors: []api.FieldError{{
+	if !isPrefixUsed && !slices.ContainsFunc(im.File.Rows, hasPrefix) {
+		return &router.Invalid{Errors: []api.FieldError{{
 			Parameter: "prefix",
 			Detail:    "matches no SKU and no row of the file, so no missing SKU would be set to 0. Correct the prefix, which is case-sensitive",
 		}}}
@@ -60,7 +65,7 @@ func (im *Import) compareWithCatalog(ctx context.Context, existing map[string]*c
 			im.zeros.Stocked++
 		}
 	}
-	return unnamed.bySpelling, im.addRowsForMissingSKUs(ctx, unnamed.omitted)
+	return im.addRowsForMissingSKUs(ctx, omitted)
 }
 
 // useSimilarSKUs gives each row with an unknown SKU the name of the existing SKU that it resembles, and adds that SKU to existing.
@@ -70,20 +75,17 @@ func (im *Import) useSimilarSKUs(ctx context.Context, existing map[string]*curre
 	isNewSpelling := make(map[string]bool)
 	for i, row := range im.File.Rows {
 		if existing[row.SKU] == nil && !hasSimilarRow[i] {
-			isNewSpelling[foldSKU(row.SKU)] = true
+			isNewSpelling[skuname.Fold(row.SKU)] = true
 		}
 	}
-	if len(isNewSpelling) == 0 {
-		return nil
-	}
-	unnamed, err := im.readUnnamedSKUs(ctx, isNewSpelling)
-	if err != nil {
+	similar, err := im.searchForSpellings(ctx, isNewSpelling)
+	if err != nil || len(similar.bySpelling) == 0 {
 		return err
 	}
 	var skus []string
 	for _, row := range im.File.Rows {
-		if spelling := foldSKU(row.SKU); unnamed.bySpelling[spelling] != "" && !unnamed.isAmbiguous[spelling] {
-			row.SKU = unnamed.bySpelling[spelling]
+		if spelling := skuname.Fold(row.SKU); similar.bySpelling[spelling] != "" && !similar.isAmbiguous[spelling] {
+			row.SKU = similar.bySpelling[spelling]
 			skus = append(skus, row.SKU)
 		}
 	}
@@ -115,38 +117,49 @@ func (im *Import) countOmittedSKUs(ctx context.Context, named map[string]*curren
 	return new(max(0, omitted)) // A named SKU may have been deleted since it was read.
 }
 
-// readUnnamedSKUs reads the catalog. isNewSpelling contains the results of foldSKU for the new SKUs.
-func (im *Import) readUnnamedSKUs(ctx context.Context, isNewSpelling map[string]bool) (unnamed unnamedSKUs, err error) {
+// searchForSpellings searches the catalog for other spellings of the new SKUs. isNewSpelling contains their results of skuname.Fold.
+func (im *Import) searchForSpellings(ctx context.Context, isNewSpelling map[string]bool) (similar similarNames, err error) {
+	if len(isNewSpelling) == 0 {
+		return similar, nil
+	}
 	isNamed := im.NamedSKUs()
 	var selection router.SKUSelection
-	if len(isNewSpelling) == 0 {
-		selection.Prefix = im.CountedPrefix
-	}
-	if !im.ZeroesMissing {
-		selection.Spellings = shardrpc.NewSpellingSet(isNewSpelling)
-	}
+	selection.Spellings = shardrpc.NewSpellingSet(isNewSpelling)
 	err = router.Retry(ctx, func() error {
-		unnamed = unnamedSKUs{bySpelling: make(map[string]string), isAmbiguous: make(map[string]bool)}
+		similar = similarNames{bySpelling: make(map[string]string), isAmbiguous: make(map[string]bool)}
 		return im.Router.ForEachSKUPage(ctx, selection, func(page []allocator.SKUSummary) error {
 			for i := range page {
 				sku := string(page[i].SKU)
-				if isNamed[sku] {
-					continue
-				}
-				if len(isNewSpelling) > 0 && isNewSpelling[foldSKU(sku)] {
-					unnamed.isAmbiguous[foldSKU(sku)] = unnamed.bySpelling[foldSKU(sku)] != ""
-					unnamed.bySpelling[foldSKU(sku)] = sku
-				}
-				unnamed.hasPrefix = unnamed.hasPrefix || strings.HasPrefix(sku, im.CountedPrefix)
-				hasOwnStock := !page[i].Policy.Untracked && !page[i].Policy.IsBundle
-				if im.ZeroesMissing && im.ShouldCount(sku, hasOwnStock, 0) { // The list lacks the time of the last count.
-					unnamed.omitted = append(unnamed.omitted, sku)
+				if spelling := skuname.Fold(sku); isNewSpelling[spelling] && !isNamed[sku] {
+					similar.isAmbiguous[spelling] = similar.bySpelling[spelling] != ""
+					similar.bySpelling[spelling] = sku
 				}
 			}
 			return nil
 		})
 	})
-	return unnamed, err
+	return similar, err
+}
+
+// listOmittedSKUs returns the SKUs that a complete count would have named, unless they are newer. It also reports whether any
+// SKU starts with the parameter prefix.
+func (im *Import) listOmittedSKUs(ctx context.Context) (omitted []string, isPrefixUsed bool, err error) {
+	isNamed := im.NamedSKUs()
+	err = router.Retry(ctx, func() error {
+		omitted = nil
+		return im.Router.ForEachSKUPage(ctx, router.SKUSelection{Prefix: im.CountedPrefix}, func(page []allocator.SKUSummary) error {
+			for i := range page {
+				isPrefixUsed = true
+				sku := string(page[i].SKU)
+				hasOwnStock := !page[i].Policy.Untracked && !page[i].Policy.IsBundle
+				if !isNamed[sku] && im.ShouldCount(sku, hasOwnStock, 0) { // The list lacks the time of the last count.
+					omitted = append(omitted, sku)
+				}
+			}
+			return nil
+		})
+	})
+	return omitted, isPrefixUsed, err
 }
 
 // NamedSKUs returns the set of the SKUs in all rows, including skipped and invalid ones.
@@ -170,9 +183,6 @@ func (c *currentSKU) knownSince() api.Time {
 	return min(c.CreatedAt, cmp.Or(api.Time(c.Counts.TimedAt), c.CreatedAt))
 }
 
-// foldSKU returns a text that is equal for names that differ only in case, Unicode form or leading zeros.
-func foldSKU(name string) string { return shardrpc.FoldSKU(name) }
-
 // foldCase returns a text that is equal for names that differ only in case or Unicode form.
 func foldCase(name string) string { return strings.ToLower(norm.NFKC.String(name)) }
 
@@ -182,10 +192,10 @@ func (im *Import) RowsWithSimilarSKUs() map[int]bool {
 	similar := make(map[int]bool)
 	firstRows := make(map[string]int, len(im.File.Rows))
 	for i, row := range im.File.Rows {
-		if first, seen := firstRows[foldSKU(row.SKU)]; seen {
+		if first, seen := firstRows[skuname.Fold(row.SKU)]; seen {
 			similar[first], similar[i] = true, true
 		} else {
-			firstRows[foldSKU(row.SKU)] = i
+			firstRows[skuname.Fold(row.SKU)] = i
 		}
 	}
 	return similar

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"stockade/internal/skuname"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -29,7 +30,7 @@ func (im *Import) change(row *stockfile.Row, s *step, similarSKUs map[string]str
 		c.Policy = &s.put.PatchSKURequest
 	}
 	if s.current == nil {
-		source.SimilarSKU = similarSKUs[foldSKU(row.SKU)]
+		source.SimilarSKU = similarSKUs[skuname.Fold(row.SKU)]
 		source.IsGoneSinceExport = im.UpdatesPolicies && row.Exported != nil && row.Exported.SKU == row.SKU
 		c.InitialUnits = s.After // It includes a restock, which no count can precede.
 		return c

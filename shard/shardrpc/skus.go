@@ -99,7 +99,7 @@ type SKUFilter struct {
 	StockedAt allocator.Millis `json:"StockedAt,omitzero"`
 }
 
-// Matches reports whether a SKU passes the filter. It ignores FlagSoldOut and StockedAt, which the caller must check.
+// Matches reports whether a SKU passes the filter. It ignores FlagSoldOut, Spellings and StockedAt, which the caller must check.
 // It calls name only if it needs the product name.
 func (f *SKUFilter) Matches(sku allocator.SKU, p *allocator.Policy, lowStock, hasShortfall bool, name func() string) bool {
 	var has SKUFlag
@@ -120,7 +120,7 @@ func (f *SKUFilter) Matches(sku allocator.SKU, p *allocator.Policy, lowStock, ha
 			return false
 		}
 	}
-	return f.Spellings.Matches(sku)
+	return true
 }
 
 // MatchesSoldOut reports whether a SKU that is or is not sold out passes the filter's FlagSoldOut.
@@ -171,8 +171,11 @@ func withoutAccents(text string) string {
 	}, norm.NFD.String(text))
 }
 
-// Evaluate computes the response to the request from a view of the ledger.
+// Evaluate computes the response to the request from a view of the ledger. The index must have the hashes of skuname.Hash.
 func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a ListSKUsResponse) {
+	if len(r.Filter.Spellings) > 0 {
+		names = names.FilterByHash(r.Filter.Spellings.matches)
+	}
 	usesShortfall := (r.Filter.RequiredFlags|r.Filter.ExcludedFlags)&FlagShortfall != 0
 	usesSoldOut := (r.Filter.RequiredFlags|r.Filter.ExcludedFlags)&FlagSoldOut != 0
 	for s := range view.AnchoredSKURows(names, r.Prefix, r.After) {

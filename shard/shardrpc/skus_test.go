@@ -6,14 +6,15 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/skuname"
 	"stockade/tests/harness/ledgertest"
 )
 
-func TestCountOfStockedSKUsCopiesNoRow(t *testing.T) {
-	const size = 200
+// newCatalogView returns a view of a shard with the SKUs CAP-0, CAP-1 and so on, and its index.
+func newCatalogView(t *testing.T, size int) (*ledger.View, ledger.SKUIndex) {
 	s := ledgertest.New(t, ledger.Config{Shards: 1})
 	for i := range size {
-		put := allocator.PutSKU{SKU: allocator.SKU(fmt.Sprint("cap-", i)), HasOnHand: true, Policy: allocator.Policy{DefaultTTL: 1, MaxTTL: 1}}
+		put := allocator.PutSKU{SKU: allocator.SKU(fmt.Sprint("CAP-", i)), HasOnHand: true, Policy: allocator.Policy{DefaultTTL: 1, MaxTTL: 1}}
 		if err := s.BeginBatch(1); err != nil {
 			t.Fatal(err)
 		}
@@ -22,7 +23,24 @@ func TestCountOfStockedSKUsCopiesNoRow(t *testing.T) {
 		}
 	}
 	view := s.Freeze()
-	names := ledger.SKUIndex{}.ExtendedTo(view)
+	return view, ledger.SKUIndex{}.ExtendedTo(view, skuname.Hash)
+}
+
+// TestSearchForSpellingsFoldsNoName relies on the allocation that folding a name with capital letters needs.
+func TestSearchForSpellingsFoldsNoName(t *testing.T) {
+	const size = 2000
+	view, names := newCatalogView(t, size)
+	request := ListSKUsRequest{Limit: size, Filter: SKUFilter{Spellings: NewSpellingSet(map[string]bool{"cap-7": true})}}
+	var rows []allocator.SKUSummary
+	allocations := testing.AllocsPerRun(2, func() { rows = request.Evaluate(view, names).SKUs })
+	if len(rows) != 1 || rows[0].SKU != "CAP-7" || allocations > size/100 {
+		t.Errorf("the search found %d SKUs with %.0f allocations, want only CAP-7 and no allocation for each SKU", len(rows), allocations)
+	}
+}
+
+func TestCountOfStockedSKUsCopiesNoRow(t *testing.T) {
+	const size = 200
+	view, names := newCatalogView(t, size)
 	request := ListSKUsRequest{Limit: size, CountsDecided: true, Filter: SKUFilter{StockedAt: 1}}
 	var count int
 	allocations := testing.AllocsPerRun(2, func() { count = request.Evaluate(view, names).Count })
@@ -61,7 +79,7 @@ func BenchmarkSKUs(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		names := ledger.SKUIndex{}.ExtendedTo(s.Freeze())
+		names := ledger.SKUIndex{}.ExtendedTo(s.Freeze(), skuname.Hash)
 		b.Run(fmt.Sprint("page of ", size), func(b *testing.B) {
 			view, _ := s.UnfrozenView(names)
 			for i := 0; b.Loop(); i++ {

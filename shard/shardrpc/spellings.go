@@ -1,52 +1,32 @@
 package shardrpc
 
-import (
-	"hash/crc32"
-	"strings"
+import "stockade/internal/skuname"
 
-	"golang.org/x/text/unicode/norm"
-
-	"stockade/allocator"
-)
-
-const (
-	// spellingSetBytesPerSKU lets a SpellingSet match about one in 500 unrelated SKUs.
-	spellingSetBytesPerSKU = 64
-	// maxSpellingSetBytes lets a SpellingSet fit into a request as base64. A set of 10,000 SKUs then matches about one in 50
-	// unrelated SKUs.
-	maxSpellingSetBytes = 64 << 10
-)
-
-// FoldSKU returns a text that is equal for names that differ only in case, Unicode form or leading zeros.
-func FoldSKU(name string) string {
-	return strings.TrimLeft(strings.ToLower(norm.NFKC.String(name)), "0")
-}
+// spellingSetBytes lets a SpellingSet fit into a request as base64. Each name of a set then matches about two in a million
+// unrelated SKUs. A smaller set for a few names would return thousands of SKUs of a large catalog.
+const spellingSetBytes = 64 << 10
 
 // SpellingSet matches all spellings of some SKUs, and a few other SKUs. It is a Bloom filter with one hash, so a
-// shard can search for any number of names in one scan. The empty set matches every SKU.
+// shard can search for any number of names in one scan of its index.
 type SpellingSet []byte
 
-// NewSpellingSet returns the set for some results of FoldSKU.
+// NewSpellingSet returns the set for some results of skuname.Fold.
 func NewSpellingSet(folded map[string]bool) SpellingSet {
-	set := make(SpellingSet, min(spellingSetBytesPerSKU*len(folded), maxSpellingSetBytes))
+	set := make(SpellingSet, spellingSetBytes)
 	for name := range folded {
-		index, bit := set.positionOf(name)
+		index, bit := set.positionOf(skuname.HashFolded(name))
 		set[index] |= bit
 	}
 	return set
 }
 
-// Matches reports whether a SKU may be a spelling of a name in the set.
-func (s SpellingSet) Matches(sku allocator.SKU) bool {
-	if len(s) == 0 {
-		return true
-	}
-	index, bit := s.positionOf(FoldSKU(string(sku)))
+// matches reports whether a SKU with this result of skuname.Hash may be a spelling of a name in the set, which must not be empty.
+func (s SpellingSet) matches(hash uint32) bool {
+	index, bit := s.positionOf(hash)
 	return s[index]&bit != 0
 }
 
-// positionOf returns the bit of a folded name. All releases must compute the same one.
-func (s SpellingSet) positionOf(folded string) (index int, bit byte) {
-	hash := crc32.ChecksumIEEE([]byte(folded))
-	return int(hash/8) % len(s), 1 << (hash % 8)
+// positionOf returns the bit of a hash. All releases must compute the same one.
+func (s SpellingSet) positionOf(hash uint32) (index uint32, bit byte) {
+	return hash / 8 % uint32(len(s)), 1 << (hash % 8)
 }

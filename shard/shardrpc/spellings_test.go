@@ -4,22 +4,22 @@ import (
 	"fmt"
 	"testing"
 
-	"stockade/allocator"
+	"stockade/internal/skuname"
 )
 
 func TestSpellingSetMatchesAllSpellingsAndFewOtherSKUs(t *testing.T) {
 	const count = 10_000
 	folded := make(map[string]bool)
 	for i := range count {
-		folded[FoldSKU(fmt.Sprint("Mug-", i))] = true
+		folded[skuname.Fold(fmt.Sprint("Mug-", i))] = true
 	}
 	set := NewSpellingSet(folded)
 	unrelated := 0
 	for i := range count {
-		if spelling := allocator.SKU(fmt.Sprint("00ＭUG-", i)); !set.Matches(spelling) {
+		if spelling := fmt.Sprint("00ＭUG-", i); !set.matches(skuname.Hash(spelling)) {
 			t.Fatalf("the set does not match %s", spelling)
 		}
-		if set.Matches(allocator.SKU(fmt.Sprint("Mug-", count+i))) {
+		if set.matches(skuname.Hash(fmt.Sprint("Mug-", count+i))) {
 			unrelated++
 		}
 	}
