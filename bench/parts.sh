@@ -9,9 +9,9 @@ set -uo pipefail
 shopt -s nullglob
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 
-published_parts=(clients tail sustained patterns overload failover growth cpu memory aged)
+published_parts=(clients tail sustained patterns overload failover growth cpu memory chain aged)
 other_parts=(crowds shards builds sales long)
-parts_without_cases=(failover memory aged builds)
+parts_without_cases=(failover memory chain aged builds)
 
 # A setting that is meant for the compiler must not reach the measured servers.
 unset GOGC GOMEMLIMIT
@@ -45,7 +45,7 @@ run_part() {
     tail | sustained) run_test TestParts "$1" redis ;;
     patterns) run_test TestParts "$1" redis postgresql ;;
     crowds) run_test TestParts "$1" haproxy ;;
-    overload | cpu | memory) run_test TestParts "$1" ;;
+    overload | cpu | memory | chain) run_test TestParts "$1" ;;
     growth | shards | builds | sales | long) run_test TestSimulatedMachines "$1" ;;
     failover) make --no-print-directory failover KILLS="${KILLS:-5}" ;;
     aged) make --no-print-directory aged ;;
@@ -80,7 +80,7 @@ measure() {
     echo "## $part"
     echo
     echo "$outcome after $((duration / 60)) min $((duration % 60)) s."
-    echo "Command: \`make bench PART='$part'${PEERS_ROUNDS:+ ROUNDS=$PEERS_ROUNDS}${PEERS_SECONDS:+ SECONDS=$PEERS_SECONDS}${PEERS_BEFORE:+ BEFORE=$PEERS_BEFORE}\`"
+    echo "Command: \`make bench PART='$part'${PEERS_ROUNDS:+ ROUNDS=$PEERS_ROUNDS}${PEERS_SECONDS:+ SECONDS=$PEERS_SECONDS}${PEERS_STORES:+ STORES=$PEERS_STORES}${PEERS_BEFORE:+ BEFORE=$PEERS_BEFORE}\`"
     print_tables "$file.log"
     echo
   } >"$file.part.md"

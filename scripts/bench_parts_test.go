@@ -21,6 +21,7 @@ esac
 		"PART=memory/typo":     `The part "memory" has no cases`,
 		"PART=cpu ROUNDS=0":    `ROUNDS is "0"`,
 		"PART=cpu ROUNDS=1.5":  `ROUNDS is "1.5"`,
+		"PART=chain STORES=0":  `STORES is "0"`,
 		"PART=cpu SECONDS=5s":  `SECONDS is "5s"`,
 		"PART=cpu SECONDS=0.0": `SECONDS is "0.0"`,
 	} {

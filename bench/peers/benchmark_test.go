@@ -47,6 +47,7 @@ func TestParts(t *testing.T) {
 	b.subtest("crowds", func(b *benchmark) { b.measureOverload(otherDropCases) })
 	b.subtest("cpu", (*benchmark).measureRouterCPUTime)
 	b.subtest("memory", (*benchmark).measureMemory)
+	b.subtest("chain", (*benchmark).measureChain)
 	b.printResults()
 }
 

@@ -63,6 +63,7 @@ func (c *cluster) createCatalog(stock *catalog) {
 // stockLevel is the stock of one SKU.
 type stockLevel struct {
 	SKU       string `json:"sku"`
+	OnHand    int    `json:"on_hand"`
 	Available int    `json:"available"`
 }
 
