@@ -19,7 +19,7 @@ const (
 
 	createExampleSKUsCommand = `curl http://127.0.0.1:8401/v1/skus/import -H 'Content-Type: text/csv' --data-binary 'sku,on_hand
 mug,500
-mug:outlet,0
+outlet:mug,0
 tee-m,120
 tee-l,80
 cap,50
