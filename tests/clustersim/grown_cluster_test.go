@@ -97,7 +97,15 @@ func (g *grownCluster) advanceTo(later time.Time) {
 		h.clock.wallOffset.Store(int64(g.skipped))
 	}
 	g.mustSend(http.StatusOK, httpRequest{admin: true, method: http.MethodPost, path: "/v1/cluster/advance-time"}, new(api.TimeAdvance))
-	time.Sleep(2 * time.Second) // The other router learns the new time, and the clocks that drift behind pass it.
+	time.Sleep(2 * time.Second)   // The clocks that drift behind pass the new time.
+	for _, h := range g.routers { // An idle router asks for the log time only when its estimate is used.
+		g.eventually(h.name+" knows the new time", recoveryTimeout, func() error {
+			if estimate := h.router.Dispatcher.Directory().EstimatedLogTime(); estimate.Before(later) {
+				return fmt.Errorf("its estimate is %v", estimate)
+			}
+			return nil
+		})
+	}
 }
 
 // killLeaderDuring kills the leader of a shard a few milliseconds after work has started. When work has returned, it restarts
