@@ -53,7 +53,7 @@ async function undoPause(id) {
 
 /**
  * askToDelete opens the dialog.
- * @param {{name: string, select: {filter?: string}}} target
+ * @param {{name: string, select: {skus?: string[], filter?: string}}} target
  * @param {Actions} actions
  */
 export function askToDelete(target, actions) {
