@@ -14,7 +14,7 @@ const pagesPerEraseCommand = 128
 func (s *State) eraseBuyer(cmd *allocator.EraseBuyer) {
 	if cmd.Parts == 0 {
 		entries := max(s.buyerCounters.entries.Len(), s.buyerCounters.resets.ofBuyers.Len())
-		pages := max(s.records.PageCount(), len(s.records.Receipts.Pages), entries/records.RecordsPerPage)
+		pages := max(s.records.PageCount(), s.receiptPagesToErase(), entries/records.RecordsPerPage)
 		cmd.Parts = uint64(pages/pagesPerEraseCommand + 1)
 	}
 	erased, hasOpenReservations := s.records.EraseBuyer(cmd)
@@ -30,6 +30,15 @@ func (s *State) eraseBuyer(cmd *allocator.EraseBuyer) {
 		s.result.Reservation = allocator.Reservation{BuyerID: cmd.BuyerID}
 		s.commandEventKind = allocator.EventBuyerErased
 	}
+}
+
+// receiptPagesToErase returns the work of scanning the receipts, in pages. From format 13 on, it counts full pages. Overdue
+// orders can keep a nearly empty page each for years, and an erasure would need thousands of commands in one request.
+func (s *persistentState) receiptPagesToErase() int {
+	if s.usesRules13() {
+		return s.records.Receipts.Count() / records.RecordsPerPage
+	}
+	return len(s.records.Receipts.Pages)
 }
 
 // eraseBuyerCounters resets the buyer's per-buyer counters in the part of the data that the command selects.

@@ -208,6 +208,24 @@ func TestScatteredOverdueOrdersKeepNoWholePages(t *testing.T) {
 	}
 }
 
+// TestSparsePagesDoNotLengthenAnErasure has a quiet shop, in which each order has a page of its own.
+func TestSparsePagesDoNotLengthenAnErasure(t *testing.T) {
+	const orders = 2 * pagesPerEraseCommand
+	for version, wantParts := range map[format.Version]uint64{format.Version12: 3, format.Newest: 1} {
+		c := newTestShardInFormat(t, version)
+		c.mustApply(&allocator.SetReturnWindow{Window: allocator.MaxReturnWindow})
+		for range orders {
+			c.sellTo("ann", "a")
+			c.begin(c.LogTime() + 2*c.cfg.Retention)
+		}
+		c.expectReceipts(orders, 0)
+		result := c.mustApply(&allocator.EraseBuyer{Buyer: allocator.BuyerHash{'a', 'n', 'n'}, BuyerID: "ann"})
+		if got := result.EraseParts(); got != wantParts {
+			t.Errorf("format %d: the erasure has %d parts, want %d", version, got, wantParts)
+		}
+	}
+}
+
 func TestOverdueOrdersNeedFormat13(t *testing.T) {
 	c := newShardWithShortWindow(t, format.Version12)
 	c.mustApply(&allocator.PutSKU{SKU: "awaited", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: 1}})

@@ -73,6 +73,7 @@ import "stockade/allocator"
 //   - A shipment or a return without a key is rejected if it could be a retry (keyless.go).
 //   - A shard records that it ships single orders (ship.go), and logs the departures of committed units (departures.go).
 //   - An order with unshipped units outlasts its return window (overdue.go).
+//   - The number of an erasure's parts depends on the receipts, instead of their pages (erase.go).
 
 // Rules returns the version of the rules by which the shard applies commands.
 func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }
