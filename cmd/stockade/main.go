@@ -122,7 +122,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case cli.WantsJSON(cmd):
 		fmt.Fprintf(stderr, "%s\n", cli.EncodeProblem(err))
 	default:
-		fmt.Fprintf(stderr, "stockade: %s\n", cli.WithLocalTimes(err.Error()))
+		fmt.Fprintf(stderr, "stockade: %v\n", err)
 	}
 	return code
 }

@@ -53,7 +53,8 @@ func (t errorTranslator) formatProblem(p *admin.Problem) string {
 	if t.generatedIdempotencyKey != "" {
 		advice = t.retryAdvice()
 	}
-	return WithAdvice(WithAdvice(p.OneLine(t.flagOrArgumentName), t.nextStep(p)), advice)
+	message := WithLocalTimes(p.OneLine(t.flagOrArgumentName))
+	return WithAdvice(WithAdvice(message, t.nextStep(p)), advice)
 }
 
 // nextStep returns the command's counterpart of the API's advice that a summary omits, or "".

@@ -40,11 +40,11 @@ func (im *importer) listRows() error {
 				return err
 			}
 		case r.Line == 0:
-			fmt.Fprintf(w, "omitted, %s: %s\n", r.SKU, formatRowResult(r))
+			fmt.Fprintf(w, "omitted, %s: %s\n", r.SKU, im.formatRowResult(r))
 		case r.SKU == "":
-			fmt.Fprintf(w, "line %d: %s\n", r.Line, formatRowResult(r))
+			fmt.Fprintf(w, "line %d: %s\n", r.Line, im.formatRowResult(r))
 		default:
-			fmt.Fprintf(w, "line %d, %s: %s\n", r.Line, r.SKU, formatRowResult(r))
+			fmt.Fprintf(w, "line %d, %s: %s\n", r.Line, r.SKU, im.formatRowResult(r))
 		}
 	}
 	return w.Flush()
@@ -76,12 +76,12 @@ func (im *importer) previewUploadedRows() (results []api.ImportResult, err error
 }
 
 // formatRowResult describes what an import would do with a row.
-func formatRowResult(r *api.ImportResult) string {
+func (im *importer) formatRowResult(r *api.ImportResult) string {
 	switch {
 	case r.Outcome == api.ImportSkipped:
-		return "skipped. " + cli.WithLocalTimes(problems.SummaryOf(r.Problem))
+		return "skipped. " + cli.WithTimesIn(problems.SummaryOf(r.Problem), im.NamedTimeZone)
 	case r.Problem != nil:
-		return "rejected. " + cli.WithLocalTimes(problems.SummaryOf(r.Problem))
+		return "rejected. " + cli.WithTimesIn(problems.SummaryOf(r.Problem), im.NamedTimeZone)
 	case r.Outcome == api.ImportCreated:
 		return strings.TrimSuffix(fmt.Sprintf("new, %d on hand, %s", r.After, formatPolicyPatch(r.Rules)), ", ")
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/wording"
@@ -72,12 +73,12 @@ func showImportSummary(w io.Writer, s *api.ImportSummary, im *imports.Import) {
 		} else if r.Lines == "" {
 			location = wording.Count(r.Count, "omitted SKU")
 		}
-		fmt.Fprintf(w, "\n%s: %s\n", location, cli.WithLocalTimes(r.Detail))
+		fmt.Fprintf(w, "\n%s: %s\n", location, cli.WithTimesIn(r.Detail, im.NamedTimeZone))
 		if !r.MatchesFile { // A restock would add the units a second time.
 			showAdvice(w, r.Code, r.Hint)
 		}
 	}
-	showImportWarnings(w, s.Warnings)
+	showImportWarnings(w, s.Warnings, im.NamedTimeZone)
 	mayBeCounted := func(r api.ImportReason) bool { return r.Code == api.ObjectionMayBeCounted }
 	if s.LastCount != nil && !slices.ContainsFunc(s.Reasons, mayBeCounted) { // The objection already asks for the time.
 		fmt.Fprintf(w, "\n%s\n", cli.DescribeLastCount(s.LastCount))
@@ -126,12 +127,12 @@ func mayLeaveStockOutOfDate(warning api.ImportWarning) bool {
 	return warning.Code == api.ImportWarningQuantityNotApplied
 }
 
-func showImportWarnings(w io.Writer, warnings []api.ImportWarning) {
+func showImportWarnings(w io.Writer, warnings []api.ImportWarning, zone *time.Location) {
 	if len(warnings) > 0 {
 		fmt.Fprintln(w)
 	}
 	for _, warning := range warnings {
-		fmt.Fprintf(w, "Warning: %s\n", cli.WithLocalTimes(warning.Detail))
+		fmt.Fprintf(w, "Warning: %s\n", cli.WithTimesIn(warning.Detail, zone))
 		showAdvice(w, warning.Code, warning.Hint)
 	}
 }
