@@ -12,7 +12,7 @@ import (
 // jargonWatcher is a script that logs an error for each text of the console that has the API's terms. Its argument is
 // the patterns of package jargon. It skips the manual, the commands for operators, and the cells of the user's file.
 const jargonWatcher = `(({ignored, forbidden}) => {
-	const EXEMPT = 'code, pre, script, style, table:has(select[name=column0])';
+	const EXEMPT = 'code, pre, script, noscript, style, table:has(select[name=column0])';
 	const userInput = new RegExp(ignored, 'g');
 	const patterns = Object.entries(forbidden).map(([kind, pattern]) => [kind, new RegExp(pattern)]);
 	patterns.push(['a time of the API', /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/]);

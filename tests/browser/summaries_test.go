@@ -33,7 +33,7 @@ func (b *browser) checkSummaryOfFutureCount() {
 	b.uploadFile("future.csv", "sku,on_hand\nvase,4\n")
 	b.setImportOption("numbers", "count")
 	b.setImportOption("counted_at", b.fieldTime(b.shardTime("vase").Add(48*time.Hour)))
-	b.waitFor(`/The time of the count must not be in the future: the server time is \w+, .* CES?T\./.test(document.body.innerText)`)
+	b.waitFor(`/“Counted at” must not be in the future: the server time is \w+, .* CES?T\./.test(document.body.innerText)`)
 }
 
 func (b *browser) checkSummaryOfObjection() {
