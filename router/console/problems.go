@@ -59,6 +59,6 @@ func failedRequestProblems(seconds []api.Second) []api.Trouble {
 	return []api.Trouble{{
 		Command: "stockade doctor", Runbook: "StockadeErrorsNow",
 		What: fmt.Sprintf("%d of %s failed or timed out in the last %d s.", failed, wording.Count(all, "reservation request"), failureWindowSeconds),
-		Do:   "Clients can safely retry with the same idempotency key.",
+		Do:   "Clients can safely retry with the same key.",
 	}}
 }

@@ -23,7 +23,9 @@ const jargonWatcher = `(({ignored, forbidden}) => {
 		if (!text.includes(' ') || checked.has(text) || !node.parentElement || node.parentElement.closest(EXEMPT)) return;
 		checked.add(text);
 		const ownWords = text.replace(userInput, '… ');
-		const [kind] = patterns.find(([, pattern]) => pattern.test(ownWords)) ?? [];
+		// The preview of an import names the file's headings, which can be those of the API.
+		const applies = (kind) => kind !== 'the name of a field' || !node.parentElement.closest('.result, .all-rows');
+		const [kind] = patterns.find(([kind, pattern]) => applies(kind) && pattern.test(ownWords)) ?? [];
 		if (kind) console.error('the console shows ' + kind + ', want only words that staff can act on: ' + text);
 	}
 	new MutationObserver((changes) => {

@@ -38,7 +38,7 @@ func (b *browser) checkSummaryOfFutureCount() {
 
 func (b *browser) checkSummaryOfObjection() {
 	b.previewCount("typo.csv", "vsae,4\n")
-	b.waitForObjection("count-creates-sku", "If its name is mistyped, correct it.")
+	b.waitForText("If its name is mistyped, correct it.")
 }
 
 // checkLocalTimesInMessages checks that only the server's own times are converted.

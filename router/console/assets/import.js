@@ -225,7 +225,7 @@ export function importer(/** @type {() => void} */ done) {
     const hasColumn = (field) => s?.reading.columns?.some((column) => column.field === field);
     const confirmsStock = !counted.hidden && (form.elements.counted_at.value || form.elements.booked.checked || hasColumn('counted_at')) && s?.same > 0;
     if (confirmsStock && hasColumn('exported_on_hand') && !hasColumn('counted_at')) {
-      fate.append(' Rows that you have not edited record no count. To record them too, add a counted_at column with the time.');
+      fate.append(' Rows that you have not edited record no count. To record them too, add a column “Counted at” with the time.');
     }
     go.hidden = !(s?.created + s?.changed || confirmsStock) || lacks || Boolean(doubts || unanswered);
     if (s) text(go, s.created + s.changed ? `Import ${units(s.created + s.changed, 'SKU')}` : 'Record count');

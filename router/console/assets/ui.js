@@ -197,7 +197,7 @@ async function refusal(answer) {
   const text = await answer.text();
   let problem = {};
   try { problem = withShownMessages(JSON.parse(text)); } catch { /* a demo's or a proxy's plain text */ }
-  return Object.assign(new Refusal(sentence(problem) ?? (text.trim() || `The request failed with HTTP status ${answer.status}.`)), {code: problem.code, problem});
+  return Object.assign(new Refusal(sentence(problem) ?? (!problem.code && text.trim() || `The request failed with HTTP status ${answer.status}.`)), {code: problem.code, problem});
 }
 
 // sentence is what a problem says: what is wrong with each field that the user has filled in, or else its summary.
