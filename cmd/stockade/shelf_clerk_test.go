@@ -366,14 +366,14 @@ func (s *shelfSimulation) resolve(rejected *paperEntry, row paperRow, problem ap
 	s.enter(e)
 }
 
-var timeInObjection = regexp.MustCompile(`\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`)
+var timeInObjection = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z`)
 
 // answerObjection changes an entry with one row to answer may-be-counted. It returns false if the objection is a false alarm.
 func (s *shelfSimulation) answerObjection(e *paperEntry, problem api.Problem) bool {
 	isSameDay := func(option api.HintOption) bool { return option.Name == "same_day" }
 	switch row := e.rows[0]; {
 	case problem.Hint != nil && slices.ContainsFunc(problem.Hint.Options, isSameDay) && e.hasOnlyDate && e.sameDay == "":
-		countedAt, err := time.ParseInLocation(time.DateTime, timeInObjection.FindString(problem.Detail), paperZone)
+		countedAt, err := time.Parse(api.TimeLayout, timeInObjection.FindString(problem.Detail))
 		e.isWrongAnswer = s.isUpgraded() && !e.isConcurrent && s.rnd.IntN(3) == 0
 		e.sameDay = "after"
 		if row.at.Before(countedAt) != e.isWrongAnswer {
