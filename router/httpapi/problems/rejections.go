@@ -118,8 +118,8 @@ var rejectionDefinitions = []definition{
 			"cancel_shipment": purgedDetailPrefix + restockInsteadAdvice,
 			"cancel_key":      "No reservation matches this key and buyer_id, or the reservation was purged after the retention period or lost in a restore from a backup. If the reserve request is still in flight, its reservation will expire automatically.",
 		},
-		summaryTemplateByOp: map[string]string{"release": strings.TrimSpace(purgedDetailPrefix)},
-		remedyByOp:          map[string]string{"release": "It no longer reserves any units."},
+		summaryTemplateByOp: map[string]string{anyOp: strings.TrimSpace(purgedDetailPrefix)},
+		remedyByOp:          map[string]string{anyOp: "It no longer reserves any units."},
 		Explanation: api.Explanation{
 			Status: http.StatusNotFound,
 			Title:  "Reservation not found",

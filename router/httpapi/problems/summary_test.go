@@ -92,3 +92,12 @@ func TestSummaryOfInvalidRequestHasLabels(t *testing.T) {
 	check(api.FieldAt("", ""), true, "The line is wrong.")
 	check(api.FieldError{Header: "If-Match"}, false, "The request is not valid.")
 }
+
+func TestSummaryOfPurgedReservationGivesTheCause(t *testing.T) {
+	for _, op := range []string{"get_reservation", "release"} {
+		p := Describe(&router.Rejection{Code: allocator.CodeReservationNotFound}, Origin{Op: op, WantsSummary: true})
+		if !strings.Contains(p.Summary, "purged") || strings.Contains(p.Detail, "Check the ID") {
+			t.Errorf("%s has the summary %q and the detail %q, want both to say that a valid ID was purged", op, p.Summary, p.Detail)
+		}
+	}
+}
