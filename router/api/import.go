@@ -63,8 +63,8 @@ type ImportResult struct {
 	Warning *ImportWarning `json:"warning,omitempty"`
 	// Opening is set if the row admits waiting buyers. The summary has one warning for all such rows.
 	Opening *OpeningCheck `json:"opening,omitempty"`
-	// Shortfall is the shortfall of the SKU after a row that creates, counts or restocks it. The summary has one warning
-	// for all such rows.
+	// Shortfall is the shortfall of the SKU after a row that creates, counts or restocks it, without any missing
+	// safety stock. The summary has one warning for all such rows.
 	Shortfall int64 `json:"shortfall,omitzero"`
 	// Shipment is set if the parameter shipped applies to the row, because the row is the first count of a SKU with sales.
 	Shipment *StockAfterShipment `json:"shipment,omitempty"`
@@ -232,7 +232,7 @@ type ImportChange struct {
 
 	// Rules is the set of policy fields that the import sets, as a JSON merge patch.
 	Rules MergePatch `json:"rules,omitzero"`
-	// Shortfall is the shortfall of the SKU after a count or a restock.
+	// Shortfall is the shortfall of the SKU after a count or a restock, without any missing safety stock.
 	Shortfall int64 `json:"shortfall,omitzero"`
 }
 

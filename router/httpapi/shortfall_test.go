@@ -47,6 +47,20 @@ func TestImportReportsShortfalls(t *testing.T) {
 	}
 }
 
+func TestImportReportsNoShortfallOfSafetyStock(t *testing.T) {
+	for counted, want := range map[string]int64{"8": 0, "6": 1} {
+		h := newHarnessWithOrders(t)
+		h.do("PATCH", "/v1/skus/mug", `{"safety_stock":3}`).wantStatus(http.StatusOK)
+		for _, query := range []string{"dry_run=1&" + asCount, asCount} {
+			s := h.importFile(query, "sku,on_hand\nmug,"+counted+"\n")
+			if len(s.Changes) != 1 || s.Changes[0].Shortfall != want || (len(s.Warnings) > 0) != (want > 0) {
+				t.Errorf("the count of %s with %q has the changes %+v and the warnings %+v, want a shortfall of %d",
+					counted, query, s.Changes, s.Warnings, want)
+			}
+		}
+	}
+}
+
 func TestBulkLossReportsShortfall(t *testing.T) {
 	h := newHarnessWithOrders(t)
 	const loss = `{"all":true,"delta":-4,"allow_negative":true}`

@@ -100,7 +100,7 @@ func (im *Import) checkPlan(row *stockfile.Row, s *step, p *plan.Plan) error {
 func (im *Import) describePlan(row *stockfile.Row, s *step, p *plan.Plan) {
 	// An import that updates only policies reports no shortfall, because it cannot cause one.
 	if s.current == nil || im.RecordsInventoryCounts || im.RestockReference != "" {
-		s.Shortfall = p.After.Shortfall()
+		s.Shortfall = p.After.BuyersShortfall()
 	}
 	s.WaitlistEntries = p.WaitlistGettingUnits
 	s.OldWaitlistEntries = p.WaitlistAheadOfStart

@@ -12,14 +12,6 @@ import (
 	"stockade/router/api"
 )
 
-// releasedSafetyStock returns the units by which the pending PUT of a step lowers the safety stock of an existing SKU.
-func (s *step) releasedSafetyStock() int64 {
-	if s.put == nil {
-		return 0
-	}
-	return max(0, s.current.levels.SafetyStock-s.put.SafetyStock)
-}
-
 // readRemainingShortfalls corrects the shortfalls of the recorded counts. An anchor shard reports too many units until
 // the other shards have returned their available ones. A failed read leaves those numbers.
 //
@@ -37,7 +29,7 @@ func (im *Import) readRemainingShortfalls(ctx context.Context) {
 		if s.shippedUnits() > 0 {
 			state.Stock.OnHand = s.After - s.unitsBelowZero
 		}
-		s.Shortfall = state.Shortfall()
+		s.Shortfall = state.BuyersShortfall()
 	})
 }
 
@@ -56,7 +48,7 @@ func (im *Import) summarizeShortfalls(s *api.ImportSummary, resultOf ResultFunc)
 	}
 	s.Warnings = slices.Insert(s.Warnings, 0, api.ImportWarning{
 		Code: api.ImportWarningShortfall,
-		Detail: fmt.Sprintf("The import leaves %s with a shortfall of %s. These units are needed for reservations, orders "+
-			"or safety stock, but are not on hand. No order is canceled.", formatAffectedSKUs(skus), wording.Count(units, "unit")),
+		Detail: fmt.Sprintf("The import leaves %s with a shortfall of %s. These units are needed for reservations "+
+			"or orders, but are not on hand. No order is canceled.", formatAffectedSKUs(skus), wording.Count(units, "unit")),
 	})
 }
