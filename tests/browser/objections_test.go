@@ -165,11 +165,17 @@ func (b *browser) checkUndoDuringDraw() {
 	b.waitForMessage("canoe paused.")
 	b.click("#said button")
 	b.waitForObjection("interrupted-draw", "canoe")
-	b.clickButton("Undo change")
-	b.waitForText("Nothing was changed.")
 	b.checkViewModes("undo-during-draw")
 	b.allow("interrupted-draw")
 	b.clickButton("Undo change")
+	b.waitForMessage("canoe reverted.")
+	b.expectSKU("canoe", `sku.paused === false`)
+
+	b.clickButton("Pause canoe")
+	b.waitForMessage("canoe paused.")
+	b.click("#said button")
+	b.clickButton("Undo change")
+	b.waitForMessage("canoe resumed, with a new draw")
 	b.expectSKU("canoe", `sku.paused === false`)
 	b.callAPI("POST", b.adminURL+"/v1/skus/canoe/pause", "", nil) // The next step expects no other draw.
 }

@@ -19,6 +19,8 @@ func TestSaleDialogs(t *testing.T) {
 		step{"resume of a sold-out SKU", b.checkResumeOfSoldOutDraw},
 		step{"end during a new draw", b.checkEndDuringNewDraw},
 		step{"first start", b.checkFirstStart},
+		step{"rejected limit", b.checkRejectedLimit},
+		step{"policy with an old waitlist", b.checkPolicyWithOldWaitlist},
 		step{"next drop", b.checkNextDropWithoutQuestion},
 		step{"end of the next drop", b.checkEndOfNextDrop},
 		step{"restock without pre-orders", b.checkRestockWithoutPreorders},
@@ -161,6 +163,40 @@ func (b *browser) checkFirstStart() {
 	b.waitForMessage("2 SKUs scheduled")
 	b.clickButton("Resume 2 SKUs")
 	b.waitForMessage("2 SKUs resumed.")
+}
+
+// checkRejectedLimit deletes the selected SKU while the dialog is open.
+func (b *browser) checkRejectedLimit() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/apron", `{"on_hand":0}`, nil)
+	b.callAPI("POST", b.adminURL+"/v1/skus/apron/pause", "", nil)
+	b.selectOnly("apron")
+	b.chooseFromMenu(".chosen", "Set limit")
+	b.fill("dialog [name=most]", "2")
+	b.callAPI("DELETE", b.adminURL+"/v1/skus/apron", "", nil)
+	b.clickButton("Save")
+	b.waitFor(`document.querySelector('dialog[open] [role=alert]').textContent !== ''`)
+}
+
+// checkPolicyWithOldWaitlist edits a start and another field. The next drop takes over only the schedule.
+func (b *browser) checkPolicyWithOldWaitlist() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/poncho", `{"on_hand":0}`, nil)
+	b.callAPI("POST", b.dataURL+"/v1/waitlist", `{"sku":"poncho","quantity":1,"buyer_id":"ann"}`, nil)
+	b.expectSKU("poncho", `sku.waiting === 1`)
+	b.visit("/#/sku/poncho", `document.querySelector('.policy dd')`)
+	b.clickButton("Edit policy")
+	b.fill("dialog [name=sale_starts_at]", "2099-01-05T20:00")
+	b.fill("dialog [name=draw_seconds]", "60")
+	b.fill("dialog [name=max_per_reservation]", "2")
+	b.clickButton("Save")
+	b.clickButton("Prepare next drop")
+	b.waitForText("Next drop of poncho")
+	b.clickButton("Cancel")
+	b.expectSKU("poncho", `sku.max_per_reservation === 2 && !sku.sale_starts_at`)
+	b.clickButton("Save")
+	b.clickButton("Prepare next drop")
+	b.clickButton("Schedule drop")
+	b.waitFor(noDialog)
+	b.expectSKU("poncho", `sku.sale_starts_at.startsWith('2099') && sku.draw_seconds === 60 && !sku.waiting`)
 }
 
 // checkNextDropWithoutQuestion repeats the quantity of the first drop on the day of the creation. Nobody is on a waitlist.

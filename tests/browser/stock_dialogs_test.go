@@ -139,6 +139,7 @@ func (b *browser) checkLossWithinSafetyStock() {
 	b.checkViewModes("safety-stock-low")
 	remove("6")
 	b.waitForText("This will leave a shortfall of 2 units.")
+	b.waitForTexts("dialog[open]:last-of-type .main", "Cancel")
 	b.clickButton("Remove units")
 	b.waitForMessage("This left a shortfall of 2 units.")
 	b.waitForTexts(".hero .badge", "Shortfall of 2")

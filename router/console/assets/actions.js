@@ -113,11 +113,13 @@ function knownSKUs(target) {
   return target.members?.filter(({sku}) => target.select.skus.includes(sku)) ?? target.summaries;
 }
 
-// change applies a bulk change, after a question if the server objects or warns.
-async function change(/** @type {{select: object}} */ target, /** @type {object} */ act, /** @type {string | Function} */ done) {
-  const check = act.rules ? await checkChange({...target.select, ...act}) : {};
-  const wasWarned = Boolean(act.rules) && !check.emergency;
-  return sendChange(target, act, done, {allow: await confirmCheck(check), wasWarned});
+// changeLimit applies a limit, after a question if the server objects or warns. It throws if a dry run rejects every SKU.
+async function changeLimit(/** @type {{select: object}} */ target, /** @type {object} */ rules, /** @type {string} */ done) {
+  const body = {...target.select, rules};
+  // The change itself reports any error of the dry run.
+  const [check, dryRun] = await Promise.all([checkChange(body), json('POST', 'v1/bulk?dry_run=true', {body}).catch(() => ({}))]);
+  if (dryRun.refused > 0 && dryRun.refused === dryRun.total && !dryRun.retryable) throw new Error(dryRun.reasons[0].detail);
+  return sendChange(target, {rules}, done, {allow: await confirmCheck(check), wasWarned: !check.emergency});
 }
 
 // reportChange returns the functions that report the result of a change.
@@ -270,7 +272,7 @@ function limit(whole) {
       const scope = limitScopeChange(answer);
       // A SKU without a limit cannot be in a limit group.
       const rules = none ? {max_per_buyer: null, limit_group: null} : {max_per_buyer: Number(most), ...scope.rules};
-      return change(target, {rules}, none ? 'updated: per-buyer limit removed' : `limited to ${count(Number(most))} per buyer${scope.suffix}`);
+      return changeLimit(target, rules, none ? 'updated: per-buyer limit removed' : `limited to ${count(Number(most))} per buyer${scope.suffix}`);
     },
   });
 }
@@ -402,7 +404,7 @@ const remove = (target) => askToDelete(target, {
 export async function pause(target) {
   const pausesDraw = !target.members && knownSKUs(target)?.some(isDrawing);
   const done = pausesDraw ? (skus) => `${skus} paused. ${PAUSE_DURING_DRAW}` : 'paused';
-  return (await change(target, {paused: true}, done)).ended;
+  return (await sendChange(target, {paused: true}, done, {})).ended;
 }
 
 /** @type {import('./resume.js').Send} */

@@ -93,6 +93,7 @@ function describeDrop(/** @type {SKU[]} */ skus, /** @type {Drop} */ {rules, res
  */
 export async function askForNextDrop(names, {asksForStock = true, rules: initial = {}} = {}) {
   const skus = await readProduct(names);
+  const {draw_seconds: drawSeconds = Math.max(...skus.map((sku) => sku.draw_seconds ?? 0))} = initial;
   const steps = dropSteps(skus);
   const stock = stockFields(asksForStock ? skus : []);
   const arrival = movementTimeQuestion('When did the new units arrive?');
@@ -138,9 +139,9 @@ export async function askForNextDrop(names, {asksForStock = true, rules: initial
       const sentences = [describeDrop(skus, drop, arrival.hasDate()), steps.describeIncluded(), steps.describeLimits(), paused];
       say(sentences.filter(Boolean).join(' '), Boolean(paused));
     } catch (error) {
+      if (dialog.open) throw error;
       // A browser closes the dialog at the second Escape.
-      if (!dialog.open) say(`The next drop of ${nameOfProduct(skus)} is incomplete. Check its start and its stock.`, true);
-      throw error;
+      throw new Error(`The next drop of ${nameOfProduct(skus)} is incomplete. Check its start and its stock.`, {cause: error});
     } finally {
       setRunning(false);
       dispatchEvent(new Event('changed'));
@@ -156,7 +157,7 @@ export async function askForNextDrop(names, {asksForStock = true, rules: initial
         el('div.pairs', {},
           field(`Start (${zone})`, {name: 'start', type: 'datetime-local', required: true, value: inputTime(initial.sale_starts_at)}),
           field(`${POLICY_LABELS.sale_ends_at} (optional)`, {name: 'end', type: 'datetime-local', value: inputTime(initial.sale_ends_at)}),
-          drawField({seconds: initial.draw_seconds ?? Math.max(...skus.map((sku) => sku.draw_seconds ?? 0))})),
+          drawField({seconds: drawSeconds ?? 0})),
         stock.element,
         arrival.element,
         skus.some((sku) => sku.max_per_buyer) ? option('reset', 'Reset all buyers’ limits', 'Earlier orders stop counting. This can’t be undone.') : null,

@@ -33,8 +33,9 @@ export async function confirmShortfall(/** @type {object} */ change) {
   await awaitChoice((resolve) => ask({
     title: 'Record a shortfall?',
     fields: [shortfallNotice(preview), preview.warning ? el('p.notice.warning', {}, preview.warning) : null],
-    send: 'Remove units',
-    danger: true,
-    done: () => resolve(''),
+    send: 'Cancel',
+    hasCancel: false,
+    done() {},
+    alternative: {label: 'Remove units', choose: () => resolve('')},
   }));
 }

@@ -3,10 +3,12 @@ import {ask, attempt, count, duration, el, field, json, keyed, newKey, say, skuL
 import {buttons, single} from './actions.js';
 import {link} from './after.js';
 import {bucketsPanel, placeBuckets} from './buckets.js';
+import {askForNextDrop} from './drop-dialog.js';
 import {release} from './find.js';
 import {groupSaleLink} from './limit-group.js';
 import {entryCount, nextDropButtons} from './next-drop.js';
 import {withAllow} from './objections.js';
+import {askWhetherToClear, confirmApartFromWaitlist} from './old-waitlist.js';
 import {askOnObjection, checkChange, confirmCheck} from './opening.js';
 import {policyInputs, policyPatch, policyRows} from './policy.js';
 import {preorders} from './preorders.js';
@@ -96,33 +98,56 @@ function policy(name) {
 }
 
 // rules is the dialog that changes them. Nobody's change is lost: the version must be the one that was shown.
-function rules(name, sku) {
-  const named = typeof sku.metadata?.name === 'string' ? sku.metadata.name : '';
+function rules(name, shown) {
+  let sku = shown;
+  const productName = () => (typeof sku.metadata?.name === 'string' ? sku.metadata.name : '');
   const keys = new Map(); // Saving the same values again is a retry, and other values are another change.
   let mayBeSaved = false; // An earlier attempt has an unknown outcome.
+
+  // save sends a patch, and returns the new SKU.
+  async function save(body, allowed) {
+    const change = JSON.stringify(body);
+    if (!keys.has(change)) keys.set(change, newKey());
+    const headers = {'If-Match': `"${sku.version}"`, 'Idempotency-Key': keys.get(change)};
+    const send = (allow) => json('PATCH', withAllow(skuPath(name), allow), {headers, body});
+    const saved = await askOnObjection(send, allowed).catch((error) => {
+      // The cluster would replay a rejection, even after its cause has gone.
+      if (error.problem?.status === 409) keys.delete(change);
+      mayBeSaved ||= error.isOutcomeUnknown;
+      if (error.code !== 'precondition-failed') throw error;
+      if (mayBeSaved) throw new Error('An earlier attempt may have saved the policy, and the SKU has changed since. Click “Cancel”, and check the policy.');
+      throw new Error('Nothing was saved, because the SKU has changed since you opened this dialog. Click “Cancel”, and edit the policy again.');
+    });
+    dispatchEvent(new Event('changed'));
+    return saved;
+  }
+
+  // continueWithDrop saves everything except the schedule, which becomes that of “Next drop”.
+  async function continueWithDrop(patch) {
+    const {sale_starts_at: _start, sale_ends_at: _end, draw_seconds: _draw, ...others} = patch;
+    if (Object.keys(others).length > 0) {
+      sku = await save(others, await confirmCheck(await checkChange({skus: [name], rules: others})));
+      keys.clear();
+      say('Policy saved, apart from the start, the end and the draw.');
+    }
+    await askForNextDrop([name], {rules: {...sku, ...patch}});
+  }
+
   return {
     title: `Edit policy for ${name}`, send: 'Save', text: 'Leave a field empty to remove its limit or date.',
-    fields: [el('div.pairs', {}, ...policyInputs(sku), field('Product name', {name: 'name', maxLength: 200, value: named}))],
-    done: async (values) => {
+    fields: [el('div.pairs', {}, ...policyInputs(sku), field('Product name', {name: 'name', maxLength: 200, value: productName()}))],
+    async done(values) {
       const body = policyPatch(sku, values);
       const check = await checkChange({skus: [name], rules: body});
-      const allowed = await confirmCheck(check);
-      if (values.name !== named) body.metadata = {name: values.name.trim() || null};
-      const change = JSON.stringify(body);
-      if (!keys.has(change)) keys.set(change, newKey());
-      const headers = {'If-Match': `"${sku.version}"`, 'Idempotency-Key': keys.get(change)};
-      const send = (allow) => json('PATCH', withAllow(skuPath(name), allow), {headers, body});
-      const {warning} = await askOnObjection(send, allowed).catch((error) => {
-        // The cluster would replay a rejection, even after its cause has gone.
-        if (error.problem?.status === 409) keys.delete(change);
-        mayBeSaved ||= error.isOutcomeUnknown;
-        if (error.code !== 'precondition-failed') throw error;
-        if (mayBeSaved) throw new Error('An earlier attempt may have saved the policy, and the SKU has changed since. Click “Cancel”, and check the policy.');
-        throw new Error('Nothing was saved, because the SKU has changed since you opened this dialog. Click “Cancel”, and edit the policy again.');
-      });
+      if (values.name !== productName()) body.metadata = {name: values.name.trim() || null};
+      const offersDrop = Boolean(check.old_waitlist) && !check.emergency;
+      if (offersDrop && await askWhetherToClear(check)) {
+        await continueWithDrop(body);
+        return;
+      }
+      const {warning} = await save(body, await (offersDrop ? confirmApartFromWaitlist(check) : confirmCheck(check)));
       if (warning && check.emergency) say(`Policy saved. ${warning}`, true);
       else say('Policy saved.');
-      dispatchEvent(new Event('changed'));
     },
   };
 }

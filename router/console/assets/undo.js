@@ -1,7 +1,8 @@
 // The dialog that shows what an undo would do, and asks for confirmation.
 import {live} from './live.js';
+import {INTERRUPTED_DRAW, interruptedDrawsOf, newDrawQuestion} from './new-draw.js';
 import {objectionList} from './objections.js';
-import {openingNotice, warningsOf} from './opening.js';
+import {checkChange, openingNotice, warningsOf} from './opening.js';
 import {READY_PREORDERS_ADVICE, shortfallNotice} from './shortfall.js';
 import {ask, count, el, json, units} from './ui.js';
 
@@ -9,10 +10,16 @@ const MAX_LISTED_EXAMPLES = 5;
 const MAX_LISTED_REJECTIONS = 100;
 
 // confirmUndo previews the undo of a bulk change or an import, and calls apply if the user confirms it. description
-// names the change. apply gets the value of the parameter "allow", and the word for the result if the undo pauses the SKUs.
+// names the change. apply gets the value of the parameter "allow", and the words for the result if the undo pauses the SKUs
+// or gives them a new draw.
 export async function confirmUndo(id, description, apply) {
   const preview = await json('POST', 'v1/bulk/undo?dry_run=true&list_rejected=true', {body: {id}});
+  const newDraw = await offerNewDraw(preview);
   if (document.querySelector('dialog[open]')) return; // The user clicked twice, or has moved on.
+  if (newDraw) {
+    askWithNewDraw(description, preview, newDraw, apply);
+    return;
+  }
   const objections = objectionList();
   objections.show(preview.objections);
   const canUndo = hasEffect(preview);
@@ -35,6 +42,30 @@ export async function confirmUndo(id, description, apply) {
       return apply(objections.allow(), preview.paused ? 'paused' : undefined);
     },
   });
+}
+
+// offerNewDraw returns the question for the undo of a pause that has interrupted draws, if the preview names all their SKUs.
+async function offerNewDraw({objections = []}) {
+  const objection = objections.find(({code}) => code === INTERRUPTED_DRAW);
+  if (!objection?.skus || objection.skus.length < objection.count) return undefined;
+  const skus = interruptedDrawsOf(await checkChange({skus: objection.skus, paused: false}));
+  return skus.length > 0 ? newDrawQuestion(skus) : undefined;
+}
+
+function askWithNewDraw(description, preview, newDraw, apply) {
+  const others = preview.changed > newDraw.skus.length ? ' Those without an interrupted draw go on sale immediately.' : '';
+  ask({
+    title: 'Undo this change?',
+    text: description,
+    fields: [el('p', {}, describeEffect(preview) + others), newDraw.element, rejectionNotice(preview)],
+    send: 'Undo change',
+    async done() {
+      if (newDraw.allow()) return apply(newDraw.allow());
+      const ending = await newDraw.schedule();
+      return apply('', (skus) => `${skus} resumed${ending}`);
+    },
+  });
+  newDraw.focus();
 }
 
 // hasEffect reports whether an undo can do anything. If SKUs need no change, it still completes an earlier attempt.
