@@ -151,18 +151,19 @@ func checkSKUCommands(t *testing.T, ops string) {
 			t.Errorf("%s returned %+v, want success and %q", args, r, want)
 		}
 	}
+	newYear := inLocalTime(t, "2040-01-01T00:00:00Z")
 	for _, tc := range []struct {
 		args string
 		want string // A substring of the output.
 	}{
-		{"put shoes --on-hand 50 --max-per-buyer 2 --sale-ends-at 2040-01-01T00:00:00Z", "Sale: until 2040-01-01T00:00:00.000Z\n"},
+		{"put shoes --on-hand 50 --max-per-buyer 2 --sale-ends-at 2040-01-01T00:00:00Z", "Sale: until " + newYear + "\n"},
 		{"get shoes --strong", "max per buyer        2\n"},
 		{"put shoes --replace --max-per-buyer 3 --if-match 1", "Sale: open\n"},
 		{"set shoes --sale-starts-at 2040-01-01T00:00:00Z --if-match 2", "max per buyer        3\n"},
-		{"availability shoes --strong", "shoes: the sale opens at 2040-01-01T00:00:00.000Z, as of "},
-		{"set shoes --max-per-buyer 2 --watch", "sale                 from 2040-01-01T00:00:00.000Z\n"},
+		{"availability shoes --strong", "shoes: the sale opens at " + newYear + ", as of "},
+		{"set shoes --max-per-buyer 2 --watch", "sale                 from " + newYear + "\n"},
 		{"set shoes --sale-starts-at= --max-per-buyer 0 --watch=false", "max per buyer        no limit\n"},
-		{"set shoes --sale-starts-at 2040-01-01T00:00:00Z", "sale                 from 2040-01-01T00:00:00.000Z\n"},
+		{"set shoes --sale-starts-at 2040-01-01T00:00:00Z", "sale                 from " + newYear + "\n"},
 		{"put shoes --replace", "Sale: open\n"},
 		{"set shoes --backorder-limit 5", "  backordered        0 (reserved or sold, and not yet in stock; limit 5)\n"},
 		{"set shoes --backorder-limit 0", "available          50\n"},

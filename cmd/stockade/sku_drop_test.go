@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
@@ -73,7 +74,8 @@ func TestPrepareNextDrop(t *testing.T) {
 // TestScheduleDraw gives a SKU a draw in each way, and takes it away again.
 func TestScheduleDraw(t *testing.T) {
 	suite.Require(t, suite.Slow)
-	const start, end = "2099-01-05T20:00:00.000Z", "2099-01-05T20:10:00.000Z"
+	const start = "2099-01-05T20:00:00Z"
+	localStart, localEnd := inLocalTime(t, start), inLocalTime(t, "2099-01-05T20:10:00Z")
 	dev := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1")...).addrs
 	expect := func(wantCode int, command, want string) string {
 		t.Helper()
@@ -84,20 +86,30 @@ func TestScheduleDraw(t *testing.T) {
 		return got.Stdout
 	}
 	expect(exitError, "put shoe --on-hand 1 --draw-seconds 600", "--draw-seconds")
-	expect(exitOK, "put shoe --on-hand 1 --draw-seconds 600 --sale-starts-at "+start, "600 seconds, scheduled to end at "+end)
-	expect(exitOK, "list", end)
+	expect(exitOK, "put shoe --on-hand 1 --draw-seconds 600 --sale-starts-at "+start, "600 seconds, scheduled to end at "+localEnd)
+	expect(exitOK, "list", localEnd)
 
 	var ann api.Availability
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, dev.HTTP, "/v1/skus/shoe/availability?buyer_id=ann", "", nil).Decode(t, &ann)
-	expect(exitOK, "availability shoe --buyer ann --strong", "the turn of buyer ann is at "+ann.OpensAt.String())
-	expect(exitOK, "availability shoe", "opens at "+start)
+	expect(exitOK, "availability shoe --buyer ann --strong", "the turn of buyer ann is at "+inLocalTime(t, ann.OpensAt.String()))
+	expect(exitOK, "availability shoe", "opens at "+localStart)
 
 	expect(exitError, "set shoe --sale-ends-at 2099-01-05T20:05:00Z", "--sale-ends-at must be more than 600 seconds after the start")
 	expect(exitError, "set shoe --sale-starts-at=", "--draw-seconds")
 	result := strings.Fields(expect(exitOK, "bulk shoe --sale-starts-at= --draw-seconds 0", "1 of 1 SKU changed"))
 	expect(exitOK, "availability shoe --buyer ann --strong", "1 available")
 	expect(exitOK, "undo "+result[len(result)-1], "1 of 1 SKU reverted")
-	expect(exitOK, "availability shoe --buyer ann --strong", "the turn of buyer ann is at "+ann.OpensAt.String())
+	expect(exitOK, "availability shoe --buyer ann --strong", "the turn of buyer ann is at "+inLocalTime(t, ann.OpensAt.String()))
+}
+
+// inLocalTime returns a timestamp as the commands show it.
+func inLocalTime(t *testing.T, timestamp string) string {
+	t.Helper()
+	at, err := time.Parse(time.RFC3339, timestamp)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return at.Local().Format("2006-01-02 15:04:05 MST")
 }
 
 // TestCommandsWarnAboutWaitingBuyers runs changes that name their effect, or that allow their objection.

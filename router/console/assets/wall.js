@@ -136,7 +136,7 @@ export const onWall = (skus) => `#/wall/${skus.map(encodeURIComponent).join('/')
 
 // reading is the address of this page with a token of its own, which has the role monitor.
 async function reading() {
-  if (!crypto.subtle) throw new Error('Can’t create the link because the browser requires HTTPS to generate a token. Run “stockade token create wall --role monitor” and sign in with that token instead.');
+  if (!crypto.subtle) throw new Error('Can’t create the link because the browser requires HTTPS to generate a token. Ask your operator for a token with the monitor role, and sign in with that token instead.');
   const name = `wall-${newKey().slice(0, 6)}`;
   const secret = `stk_${name}_${newKey()}${newKey()}`;
   const sum = new Uint8Array(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(secret)));

@@ -237,9 +237,9 @@ func showReservation(w io.Writer, r *api.Reservation) {
 		fmt.Fprintf(w, "reference\t%q\n", r.Reference)
 	}
 	if r.EndedAt != 0 {
-		fmt.Fprintf(w, "%s at\t%s\n", r.Status, r.EndedAt)
+		fmt.Fprintf(w, "%s at\t%s\n", r.Status, cli.FormatLocalTime(r.EndedAt))
 	} else if r.ExpiresAt != 0 {
-		fmt.Fprintf(w, "expires at\t%s\n", r.ExpiresAt)
+		fmt.Fprintf(w, "expires at\t%s\n", cli.FormatLocalTime(r.ExpiresAt))
 	}
 	shipped := cli.UnitsBySKU(r.Shipped)
 	returned := cli.UnitsBySKU(r.Returned)

@@ -107,6 +107,6 @@ func showFoundReservations(w io.Writer, found []api.Reservation, withHeading boo
 			reference = strconv.Quote(r.Reference)
 		}
 		lines := cmp.Or(cli.FormatCartLines(r.Lines), cli.NoValue)
-		fmt.Fprintf(w, row, r.ID, r.Status, cli.FormatFulfillment(r), r.CreatedAt, reference, lines, cli.FormatUnitsToPack(r))
+		fmt.Fprintf(w, row, r.ID, r.Status, cli.FormatFulfillment(r), cli.FormatLocalTime(r.CreatedAt), reference, lines, cli.FormatUnitsToPack(r))
 	}
 }

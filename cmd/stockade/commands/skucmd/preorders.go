@@ -56,7 +56,7 @@ func showPreorders(w io.Writer, all []api.Reservation, waiting bool) {
 		fmt.Fprintf(w, "RESERVATION\tCONFIRMED\tUNSHIPPED\tREADY SINCE\n")
 	}
 	for _, r := range all {
-		last := r.ReadyAt.String()
+		last := cli.FormatLocalTime(r.ReadyAt)
 		if waiting {
 			last = cli.FormatCartLines(r.Backordered)
 		}
@@ -64,6 +64,6 @@ func showPreorders(w io.Writer, all []api.Reservation, waiting bool) {
 		if r.Unshipped == nil {
 			unshipped = "unknown, of " + cli.FormatCartLines(r.Lines)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.ID, r.EndedAt, unshipped, last)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.ID, cli.FormatLocalTime(r.EndedAt), unshipped, last)
 	}
 }

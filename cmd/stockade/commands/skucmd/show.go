@@ -157,7 +157,7 @@ func showStockLevels(w io.Writer, sku *api.SKU) {
 		fmt.Fprintf(w, "  backordered\t%d (reserved or sold, and not yet in stock; limit %d)\n", sku.Backordered, sku.BackorderLimit)
 	}
 	for _, b := range sku.Borrowed {
-		fmt.Fprintf(w, "  allocated\t%d (temporarily, from %s; unsold units return at %s)\n", b.Quantity, b.From, b.BackAt)
+		fmt.Fprintf(w, "  allocated\t%d (temporarily, from %s; unsold units return at %s)\n", b.Quantity, b.From, cli.FormatLocalTime(b.BackAt))
 	}
 	fmt.Fprintf(w, "book inventory\t%d\n", sku.Booked)
 	if sku.LastCountedAt != 0 {
@@ -189,7 +189,7 @@ func formatShardPropagation(e api.Effect) string {
 	case len(e.PendingShards) > 0:
 		return fmt.Sprintf("NOT YET IN EFFECT on %s: no acknowledgment arrived in time. The change is stored, and each shard applies it as soon as it is reachable. Run the command again to check.\n", api.ShardList(e.PendingShards))
 	case e.EffectiveAt != 0:
-		return fmt.Sprintf("In effect on all shards since %s\n", e.EffectiveAt)
+		return fmt.Sprintf("In effect on all shards since %s\n", cli.FormatLocalTime(e.EffectiveAt))
 	}
 	return ""
 }
@@ -209,14 +209,14 @@ func showSKUs(w io.Writer, all []api.SKUSummary) {
 		policy := slices.Repeat([]string{"-"}, len(policyHeadings))
 		for i, at := range []api.Time{sku.SaleStartsAt, sku.SaleEndsAt} {
 			if at != 0 {
-				policy[i] = at.String()
+				policy[i] = cli.FormatLocalTime(at)
 			}
 		}
 		if sku.MaxPerBuyer != 0 {
 			policy[2] = strconv.FormatInt(sku.MaxPerBuyer, 10)
 		}
 		if sku.DrawSeconds != 0 {
-			policy[3] = drawEnd(&sku.Policy).String()
+			policy[3] = cli.FormatLocalTime(drawEnd(&sku.Policy))
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%t\t%s\t%d\t%s\n", sku.SKU, available, cli.FormatStock(sku.OnHand, sku.Tracked),
 			sku.Version, sku.Paused, strings.Join(policy, "\t"), sku.Short, formatProductName(sku.Name))
@@ -252,9 +252,9 @@ func showAvailability(w io.Writer, a *api.Availability, buyer string) {
 		facts = append(facts, formatWaitlistEntries(a.Waiting)+" on the waitlist")
 	}
 	if a.ExpectedAt != 0 {
-		facts = append(facts, "restock expected at "+a.ExpectedAt.String())
+		facts = append(facts, "restock expected at "+cli.FormatLocalTime(a.ExpectedAt))
 	}
-	fmt.Fprintf(w, "%s: %s, as of %s\n", a.SKU, strings.Join(facts, ", "), a.AsOf)
+	fmt.Fprintf(w, "%s: %s, as of %s\n", a.SKU, strings.Join(facts, ", "), cli.FormatLocalTime(a.AsOf))
 	if !api.IsTracked(a.Tracked) {
 		return
 	}
@@ -272,13 +272,13 @@ func formatSaleStatus(a *api.Availability, buyer string) string {
 	case a.Status == api.SalePaused:
 		return "the sale is paused"
 	case a.Status == api.SaleNotOpen && buyer != "":
-		return "the turn of buyer " + buyer + " is at " + a.OpensAt.String()
+		return "the turn of buyer " + buyer + " is at " + cli.FormatLocalTime(a.OpensAt)
 	case a.Status == api.SaleNotOpen:
-		return "the sale opens at " + a.OpensAt.String()
+		return "the sale opens at " + cli.FormatLocalTime(a.OpensAt)
 	case a.Status == api.SaleEnded && a.DrawEndsAt != 0:
-		return "the sale ends at " + a.EndsAt.String() + ", before the buyer's turn"
+		return "the sale ends at " + cli.FormatLocalTime(a.EndsAt) + ", before the buyer's turn"
 	case a.Status == api.SaleEnded:
-		return "the sale ended at " + a.EndsAt.String()
+		return "the sale ended at " + cli.FormatLocalTime(a.EndsAt)
 	case a.Status == api.SaleSoldOut && a.MayReturn:
 		return "all units are reserved or sold; reserved units may become available again"
 	case a.Status == api.SaleSoldOut:
@@ -301,10 +301,10 @@ func formatSaleWindow(sku *api.SKU, sales clusterSales) string {
 		words = append(words, "paused")
 	}
 	if sku.SaleStartsAt != 0 {
-		words = append(words, "from "+sku.SaleStartsAt.String())
+		words = append(words, "from "+cli.FormatLocalTime(sku.SaleStartsAt))
 	}
 	if sku.SaleEndsAt != 0 {
-		words = append(words, "until "+sku.SaleEndsAt.String())
+		words = append(words, "until "+cli.FormatLocalTime(sku.SaleEndsAt))
 	}
 	if len(words) == 0 {
 		words = append(words, "open")
@@ -334,7 +334,7 @@ func formatDraw(sku *api.SKU) string {
 	case sku.AsOf < end:
 		state = "running until"
 	}
-	return fmt.Sprintf("%s, %s %s (a new start time is a new draw)", wording.Count(sku.DrawSeconds, "second"), state, end)
+	return fmt.Sprintf("%s, %s %s (a new start time is a new draw)", wording.Count(sku.DrawSeconds, "second"), state, cli.FormatLocalTime(end))
 }
 
 // isAuditOfUntrackedSKU reports whether a reconciliation has the nominal availability of an untracked SKU. The
