@@ -220,7 +220,7 @@ func TestImportAdviceIsSafeToFollow(t *testing.T) {
 	h := newHarness(t)
 	h.importFile(asDelivery, "sku,qty\nmug,6\n")
 	for _, test := range []struct{ query, file, want, unwanted string }{
-		{"", "sku,qty\nmug,5\n", "as a restock if it lists received units", "or both"},
+		{"", "sku,qty\nmug,5\n", "remove the rows of any SKUs that it has already created", "the file as a restock"},
 		{"existing=count", "sku,on_hand\nmug,5\n", "Give the time of the count", "export"},
 		{asCount, "sku,qty\nmug,5\n", "If it includes the reserved and sold units", "To use it"},
 		{asDelivery, "sku,qty\nmug,5\n", "undo its import and import this file again", "the difference"},

@@ -24,6 +24,7 @@ func TestImportReview(t *testing.T) {
 		step{"stores", b.checkOneSKUPerStore},
 		step{"count column", b.checkCountColumnQuestion},
 		step{"new SKU in a delivery", b.checkDeliveryCreatesSKU},
+		step{"new and existing SKUs", b.checkNewAndExistingSKUs},
 		step{"near match", b.checkNearMatch},
 		step{"encodings", b.checkEncodingOrder},
 	)
@@ -252,6 +253,30 @@ func (b *browser) checkDeliveryCreatesSKU() {
 	b.expectFields("mug-blue", "on_hand", "5")
 	b.clickButton("Import 2 SKUs")
 	b.applyPreview("Yes, create 1 SKU", "1 SKU created, 1 updated")
+}
+
+// checkNewAndExistingSKUs uploads files that could be deliveries. The page must ask before it creates their new SKUs, and must
+// not advise a restock of those SKUs afterward.
+func (b *browser) checkNewAndExistingSKUs() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/shoe-41", `{"on_hand":10}`, nil)
+	b.uploadFile("mixed.csv", "SKU,Quantity\nshoe-41,5\nbelt,7\n")
+	b.expectOnlyQuestion("Some SKUs already exist.")
+	b.screenshotViewport("light-import-mixed")
+	b.setImportOption("numbers", "delivery")
+	b.setImportOption("delivery", "DN-M")
+	b.clickButton("Import 2 SKUs")
+	b.applyPreview("Yes, create 1 SKU", "1 SKU created, 1 updated")
+	b.expectFields("shoe-41", "on_hand", "15")
+	b.expectFields("belt", "on_hand", "7")
+
+	const catalog = "SKU,Quantity\nshoe-41,5\nlace,3\n"
+	b.uploadFile("catalog.csv", catalog)
+	b.clickContaining(".result input", "Create only the new SKUs")
+	b.applyPreview("Import 1 SKU", "1 SKU created, 1 rejected")
+	b.waitForText("first remove the rows of any SKUs that it has already created")
+	b.expectNoText("Import quantities as")
+	b.uploadFile("again.csv", catalog)
+	b.expectOnlyQuestion("Line 3 may have been imported already")
 }
 
 func (b *browser) checkNearMatch() {

@@ -112,6 +112,7 @@ func (b *shelfTest) checkCopiedRow() {
 func (b *shelfTest) checkDeliveryEqualToInitialStock() {
 	const file = "sku,qty\nv-4,10\nv-9,25\n"
 	b.uploadFile("initial.csv", file)
+	b.setImportOption("only_new", "on")
 	b.importAndExpect("v-9", "25 0 25")
 	b.previewDelivery("DN-V", file)
 	b.importAndExpect("v-4", "110 0 110")

@@ -43,6 +43,17 @@ const MEANING_ADVICE = 'Under “Import quantities as”, select an inventory co
 // lacksMeaning reports whether a preview would change nothing, only because the user has not said what the quantities are.
 const lacksMeaning = (s) => s.created + s.changed === 0 && s.reasons.some(isExistingSKU);
 
+// createsOnlySome reports whether a preview would create some SKUs, and reject the others because they exist. Such a file may be a
+// delivery, whose new SKUs would get their units again from a later restock.
+const createsOnlySome = (s) => s.created > 0 && s.reasons.some(isExistingSKU);
+
+// describeMatchingRows returns the sentences about the SKUs that an earlier import of the file may have created, or ''.
+function describeMatchingRows(s) {
+  const matching = s.reasons.find((reason) => reason.matches_file);
+  if (!matching) return '';
+  return ` ${linesOf(matching)} may have been imported already, because the stock equals the file. If so, leave that out of a restock, or its units are added twice.`;
+}
+
 // importer shows the plan of an import, and does it. done is called after a change.
 export function importer(/** @type {() => void} */ done) {
   const head = el('h2', {ariaLive: 'polite'});
@@ -54,12 +65,13 @@ export function importer(/** @type {() => void} */ done) {
     field('Restock reference', {name: 'delivery', maxLength: 255, oninput: () => previewAfterTyping()}, 'Importing the same reference again does not add the stock twice.'), field('Counted at', {name: 'counted_at', type: 'datetime-local', step: 'any'}, 'When the units were counted. Not needed if the file has a column “Counted at”.'),
     box('booked', 'No stock was received or shipped since the count'), box('policy', 'Update policies and names of existing SKUs'),
   ];
+  const onlyNew = box('only_new', 'Create only the new SKUs');
   const fate = el('b');
   const opening = el('p.opening', {}, box('paused', 'Create as paused'), el('label', {}, `${POLICY_LABELS.sale_starts_at} `, el('input', {name: 'opens_at', type: 'datetime-local'})));
   const go = el('button.main', {type: 'button', onclick: () => attempt(go, () => act())});
   const close = el('button', {type: 'button', onclick: () => { clearTimeout(typingTimer); element.hidden = true; }}, 'Close');
   const back = el('button', {type: 'button', hidden: true, onclick: () => undoImport(applied.id, `Imported ${file.name}.`)}, 'Undo import');
-  const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy));
+  const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy, onlyNew));
   const shipments = countShipments(() => look());
   const arrival = movementTimeQuestion('When did the units arrive?', () => look(), 'Leave this empty if that was just now, or if the file has a column “Happened at”.');
   const coverage = countCoverage(() => look());
@@ -107,7 +119,10 @@ export function importer(/** @type {() => void} */ done) {
 
   // askAboutQuantities returns the question about the meaning of the quantities, or about the time of their count.
   const askAboutQuantities = (s) => {
-    if (s && lacksMeaning(s)) return `These SKUs already exist. ${MEANING_ADVICE}, or select “${policy.textContent.trim()}”.`;
+    if (s && lacksMeaning(s)) return `These SKUs already exist. ${MEANING_ADVICE}, or select “${policy.textContent.trim()}”.${describeMatchingRows(s)}`;
+    if (s && createsOnlySome(s) && !onlyNew.control.checked) {
+      return `Some SKUs already exist. ${MEANING_ADVICE}, or select “${onlyNew.textContent.trim()}”.${describeMatchingRows(s)}`;
+    }
     if (coverage.zeroesMissing() && !form.elements.counted_at.value) return 'Enter the time of the count, to set the omitted SKUs to 0.';
     if (!s?.reasons.some(lacksCountTime)) return '';
     const alternative = booked.hidden || form.elements.booked.checked ? '' : `, or select “${booked.textContent.trim()}”`;
@@ -204,7 +219,9 @@ export function importer(/** @type {() => void} */ done) {
     const stores = read.storeQuestion(error?.problem);
     if (stores) read.show({...fileReading, parts: fileReading.parts.map((part) => (part.parameter === stores.parameter ? stores : part))}, false);
     else read.show(fileReading, !s || s.reasons.some((reason) => needsFileSettings(reason) && !lacksCountColumn(s, reason)));
-    if (s) found.replaceChildren(...goods(s, {setMappings: read.setMappings, allRows, isExport: edits.isExport()}));
+    onlyNew.hidden = !s || !createsOnlySome(s);
+    onlyNew.control.checked &&= !onlyNew.hidden;
+    if (s) found.replaceChildren(...goods(s, {setMappings: read.setMappings, allRows, isExport: edits.isExport(), createsOnlyNew: onlyNew.control.checked}));
     else found.replaceChildren(stores ? '' : el('p.notice.critical', {}, error.message));
     allRows.hidden = false;
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
@@ -216,7 +233,6 @@ export function importer(/** @type {() => void} */ done) {
     showObjections(s, Boolean(arrivalQuestion), s?.conflicts);
     if (overwrites && !overrides().includes(CONFLICT)) { await look(); return; } // The user has agreed to other conflicts.
     text(fate, doubts || (lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : '')));
-    if (!unanswered && !lacks && !doubts && s?.reasons.some(isExistingSKU)) fate.append(` Some SKUs already exist. ${MEANING_ADVICE} to import them too.`);
     if (s?.repeated && s.created + s.changed === 0) fate.append(' This delivery has already been added.');
     if (s?.dated_today && !unanswered && !arrivalAnswer().same_day) fate.append(` ${DATED_TODAY}`);
     fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
@@ -306,6 +322,7 @@ export function importer(/** @type {() => void} */ done) {
     arrival.setReason('');
     arrival.forgetSameDay();
     read.reset();
+    onlyNew.hidden = true;
     return look();
   }};
 }
@@ -339,13 +356,14 @@ function warningItem(warning, setMappings) {
 // reasonItem says why rows were rejected or skipped. If setMappings is set, a button accepts the rows of an earlier release's export.
 function reasonItem(reason, setMappings) {
   const prefix = `${linesOf(reason)}${reason.outcome === 'skipped' ? ' (skipped)' : ''}: `;
+  if (isExistingSKU(reason)) return el('li', {}, prefix, reason.detail); // A restock of the whole file would add the new SKUs' units again.
   const mappings = setMappings && mappingsWithoutBaseline(reason);
   if (!mappings) return el('li', {}, prefix, withAdvice(reason.detail, reason));
   return el('li', {}, prefix, reason.detail, ' ', el('button', {type: 'button', onclick: () => setMappings(mappings)}, 'Apply all filled cells'));
 }
 
 // goods shows some new SKUs, the largest changes, and what is left out. Only a preview has the second argument.
-function goods(s, {setMappings, allRows, isExport} = {}) {
+function goods(s, {setMappings, allRows, isExport, createsOnlyNew} = {}) {
   const rest = s.changed + (s.partly_applied ?? 0) - s.changes.length;
   const rows = [
     ...s.new.map((n) => [n.sku, n.name ?? '', initialStock(n), describeRules(n.rules), status('New', -n.units)]),
@@ -356,7 +374,7 @@ function goods(s, {setMappings, allRows, isExport} = {}) {
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
     s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);
-  const isAsked = (reason) => isShippingUnknown(reason) || isObjection(reason) || isOnDayOfCount(reason) || isEmptyCount(reason) || lacksCountColumn(s, reason) || (lacksCountTime(reason) && (isExport || s.changed + s.same === 0)) || (lacksMeaning(s) && isExistingSKU(reason));
+  const isAsked = (reason) => isShippingUnknown(reason) || isObjection(reason) || isOnDayOfCount(reason) || isEmptyCount(reason) || lacksCountColumn(s, reason) || (lacksCountTime(reason) && (isExport || s.changed + s.same === 0)) || (isExistingSKU(reason) && !createsOnlyNew);
   const reasons = s.reasons.filter((reason) => !s.dry_run || !isAsked(reason)); // A preview asks about these rows instead.
   const shortfall = shortfallOf(s);
   const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code) && w !== shortfall), s.cannot_undo && {detail: s.cannot_undo}].filter(Boolean);

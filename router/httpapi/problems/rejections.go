@@ -374,8 +374,9 @@ var rejectionDefinitions = []definition{
 		detailTemplate:      "SKU {sku} already exists, and the stock on hand can be set only when a SKU is created.",
 		summaryTemplateByOp: map[string]string{"import_skus": skuExistsTemplate},
 		remedyByOp: map[string]string{
-			"import_skus": "To change existing SKUs, import the file as a restock if it lists received units, or as an inventory count if it lists all units on hand. You can also choose to update their policies.",
-			"put_sku":     "To update the policy, omit the stock. To change the stock, record a restock or an inventory count.",
+			"import_skus": "To change existing SKUs, import the file as an inventory count if it lists all units on hand, or choose to update their policies. " +
+				"If it lists received units, first remove the rows of any SKUs that it has already created, or their units are added twice. Then import the remaining rows as a restock.",
+			"put_sku": "To update the policy, omit the stock. To change the stock, record a restock or an inventory count.",
 		},
 		hintByOp: map[string]*api.Hint{"import_skus": {Options: []api.HintOption{
 			{Name: "existing", Value: "policy"}, {Name: "existing", Value: "count"}, {Name: "existing", Value: "policy,count"},

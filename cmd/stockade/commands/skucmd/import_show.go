@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"stockade/allocator"
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/wording"
 	"stockade/router/api"
@@ -66,6 +67,7 @@ func showImportSummary(w io.Writer, s *api.ImportSummary, im *imports.Import) {
 	showImportSamples(w, s)
 	showCountDifferences(w, s.CountDifferences)
 	showImportShipments(w, s, im.RecountCutoff != 0)
+	mayHaveCreatedSKUs := !s.DryRun && s.Created > 0 || slices.ContainsFunc(s.Reasons, func(r api.ImportReason) bool { return r.MatchesFile })
 	for _, r := range s.Reasons {
 		location := "line " + r.Lines
 		if strings.ContainsAny(r.Lines, ",-") {
@@ -74,7 +76,8 @@ func showImportSummary(w io.Writer, s *api.ImportSummary, im *imports.Import) {
 			location = wording.Count(r.Count, "omitted SKU")
 		}
 		fmt.Fprintf(w, "\n%s: %s\n", location, cli.WithTimesIn(r.Detail, im.NamedTimeZone))
-		if !r.MatchesFile { // A restock would add the units a second time.
+		// With --delivery, the same file would add the units of the created SKUs a second time.
+		if r.Code != allocator.CodeSKUExists.String() || !mayHaveCreatedSKUs {
 			showAdvice(w, r.Code, r.Hint)
 		}
 	}
