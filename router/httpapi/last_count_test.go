@@ -40,7 +40,7 @@ func TestDeliveryWithOnlyADate(t *testing.T) {
 		onHand int64
 		text   string // The rejection or the warning.
 	}{
-		{"2026-09-21", 30, "the count of 2026-09-21T22:30:00.500Z already includes this movement of 2026-09-21. If the"},
+		{"2026-09-21", 30, "the count of 2026-09-21T22:30:00.500Z already includes this movement of 21 September 2026. If the"},
 		{"2026-09-22", 30, "was counted at 2026-09-21T22:30:00.500Z, and the delivery has only that date"},
 		{"2026-09-22 00:00:00", 30, "has only that date"},
 		{"2026-09-22T00:00:00+02:00", 30, "has only that date"},
@@ -58,6 +58,13 @@ func TestDeliveryWithOnlyADate(t *testing.T) {
 		h.wantWarning(c.cell, text, c.text)
 		h.wantMugsOnHand(c.cell, c.onHand)
 	}
+}
+
+func TestWarningDoesNotDoubtAnswerAboutDay(t *testing.T) {
+	h, _ := newHarnessWithOldCount(t)
+	s := h.importFile("delivery=DN-1&time_zone=Europe/Berlin&same_day=before", "sku,quantity,happened_at\nmug,20,2026-09-22\n")
+	h.wantWarning("the delivery", importWarning(s, api.ImportWarningIncludedInCount), "already includes this movement. If the")
+	h.wantMugsOnHand("after the delivery", 30)
 }
 
 // TestDeliveryOfToday repeats and undoes deliveries whose day began before their SKUs were created.

@@ -197,7 +197,7 @@ func (im *Import) summarizeNotes(s *api.ImportSummary, resultOf ResultFunc) {
 	}
 	var served string
 	if servedEntries > 0 {
-		served = "The import adds units to SKUs that have a waitlist. " + warnings.WaitlistServedFirst(servedEntries)
+		served = "The added units go to SKUs that have a waitlist. " + warnings.WaitlistServedFirst(servedEntries)
 	}
 	all := slices.Concat([]api.ImportWarning{
 		{Code: api.ImportWarningAdmitsWaitingBuyers, Detail: firstOpening},

@@ -16,12 +16,12 @@ var (
 		Code: api.ImportWarningQuantityNotApplied,
 		Detail: "No count was recorded for these unedited rows, although the stock has changed since the export. " +
 			"If you did not count these SKUs, do nothing. If you counted exactly the exported quantity, enter the time " +
-			"of that count in the column counted_at. If an earlier import was wrong, undo it.",
+			"of that count in a column “Counted at”. If an earlier import was wrong, undo it.",
 	}
 	supersededCountWarning = &api.ImportWarning{
 		Code: api.ImportWarningQuantityNotApplied,
 		Detail: "These counts were not applied, because Stockade has newer counts. If your counts are more recent, " +
-			"enter their time in the column counted_at.",
+			"enter their time in a column “Counted at”.",
 	}
 	skippedCountWarning = &api.ImportWarning{
 		Code: api.ImportWarningQuantityNotApplied,

@@ -109,13 +109,17 @@ func LaterCount(last *api.LastCount, sku string, countedAt api.Time) *api.LastCo
 
 // IncludedInCountWarning returns the warning for a movement or a shipment that the stock already includes, or "".
 func (p *Plan) IncludedInCountWarning(zone *time.Location) string {
-	switch {
-	case !p.IsIncluded:
+	if !p.IsIncluded {
 		return ""
-	case p.Before.InitialStockAt != 0:
-		return warnings.IncludedInInitialStock(p.HappenedAt, p.Before.InitialStockAt, zone)
 	}
-	return warnings.IncludedInCount(p.HappenedAt, api.Time(p.Before.Counts.TimedAt), zone)
+	describe, sourceAt := warnings.IncludedInCount, api.Time(p.Before.Counts.TimedAt)
+	if p.Before.InitialStockAt != 0 {
+		describe, sourceAt = warnings.IncludedInInitialStock, p.Before.InitialStockAt
+	}
+	if m := p.Change.Movement; m != nil && m.SameDay == BeforeCount && IsOnDay(sourceAt, m.Day) {
+		return describe(sourceAt, sourceAt, zone) // The user has given no time of day, so the warning names none.
+	}
+	return describe(p.HappenedAt, sourceAt, zone)
 }
 
 // AddObjections adds objections, and merges those that have the same code.

@@ -37,7 +37,7 @@ func includedIn(source string, happenedAt, sourceAt api.Time, zone *time.Locatio
 	case moved.Format(time.DateOnly) == sourceAt.Time().In(zone).Format(time.DateOnly):
 		advice = "Midnight may stand for a missing time of day. "
 	default: // The movement probably has only a date, and its time of day cannot matter.
-		movedText = " of " + moved.Format(time.DateOnly)
+		movedText = " of " + moved.Format("2 January 2006")
 	}
 	// Entering the movement again would return or cancel further units of an order.
 	advice += "If the movement came after the " + source + ", correct its time, or adjust the stock by its units if it is already recorded."

@@ -82,7 +82,7 @@ func (b *browser) checkPastStart() {
 	b.allow("start-in-past")
 	b.clickButton("Apply change")
 	b.expectSKU("kayak", `sku.sale_starts_at.startsWith('2020')`)
-	b.visit("/#/diary", `document.querySelector('.diary').textContent.includes('(objections overridden: start-in-past)')`)
+	b.visit("/#/diary", `document.querySelector('.diary').textContent.includes('(objections overridden: “Use the past start anyway”)')`)
 }
 
 // checkTwoObjections allows only one of two objections at first.

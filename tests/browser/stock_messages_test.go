@@ -16,7 +16,7 @@ func (b *browser) checkChangesOfSKU() {
 	beforeCount := createdAt.Add(time.Millisecond).Format(time.RFC3339Nano)
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-1&happened_at="+beforeCount, "sku,on_hand\nbowl,30\n", nil)
 	b.visit("/#/sku/bowl", `document.querySelectorAll('.diary tbody tr').length === 3`)
-	for _, change := range []string{"Created with 5 units", "Counted 1 SKU", "On hand: 5 → 8", "Restocked 1 SKU (DN-1)", "Received: 30 units"} {
+	for _, change := range []string{"Created with 5 units", "Imported 1 SKU (file with counts)", "On hand: 5 → 8", "Restocked 1 SKU (DN-1)", "Received: 30 units"} {
 		b.waitForText(change)
 	}
 	const movement = `{"op":"adjust","sku":%q,"delta":-2,"reason":"till","idempotency_key":"receipt-1","happened_at":%q}`

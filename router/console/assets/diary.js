@@ -6,6 +6,7 @@ import {exportButton} from './export.js';
 import {live} from './live.js';
 import {pageReader} from './page-reads.js';
 import {entryCount} from './next-drop.js';
+import {describeOverride} from './objections.js';
 import {rulesInWords} from './policy.js';
 
 export const AUDIT_LOG_LIMITS = 'The audit log covers up to 60 days, and is not restored from backups.';
@@ -37,7 +38,7 @@ const done = {
 };
 
 const outcomeNote = (n) => (n.unknown ? ' (timed out, outcome unknown)' : n.replayed ? ' (replay, already applied)' : '');
-const allowedNote = (n) => (n.detail?.allow ? ` (objections overridden: ${n.detail.allow.replaceAll(',', ', ')})` : '');
+const allowedNote = (n) => (n.detail?.allow ? ` (objections overridden: ${n.detail.allow.split(',').map(describeOverride).join(', ')})` : '');
 const shortfallNote = (detail) => (detail?.allow_negative ? ' (shortfall allowed)' : '');
 const shippedNote = (detail) => (detail?.shipped ? `, ${units(detail.shipped)} marked as shipped` : '');
 const movementTime = ({detail}) => (detail?.happened_at ? `Happened at ${stamp(detail.happened_at)}` : '');
@@ -62,7 +63,7 @@ function created({after, detail}) {
 function imported({created: createdCount = 0, changed = 0, delivery, inventory_count: isCount} = {}) {
   const skus = units(createdCount + changed, 'SKU');
   if (delivery) return `Restocked ${skus} (${delivery})`;
-  return `${isCount ? 'Counted' : 'Imported'} ${skus}`;
+  return `Imported ${skus}${isCount ? ' (file with counts)' : ''}`; // Such a file can also have rows that only change a policy.
 }
 
 // many says what was done with one SKU or many by one request.

@@ -20,7 +20,12 @@ const OVERRIDE_LABELS = new Map([
   ['similar-sku', 'Create separate SKUs'],
   ['changed-since-export', 'Overwrite the current values with those in your file'],
   ['emptied-start', 'Remove the start or the draw anyway'],
+  ['empties-catalog', 'Set the omitted SKUs to 0'],
 ]);
+
+// describeOverride names an overridden objection by its checkbox. Without one, it returns the words of the code.
+export const describeOverride = (/** @type {string} */ code) =>
+  (OVERRIDE_LABELS.has(code) ? `“${OVERRIDE_LABELS.get(code)}”` : code.replaceAll('-', ' '));
 
 const labelOf = (/** @type {Objection} */ {code}) => OVERRIDE_LABELS.get(code) ?? 'Continue anyway';
 
