@@ -6,19 +6,18 @@ import "fmt"
 // API's syntax. The headings and cells of a file must stay as they are.
 func (b *browser) checkMessageWording() {
 	b.callAPI("PUT", b.adminURL+"/v1/skus/bowl", `{"on_hand":3,"sale_ends_at":"2031-01-01T00:00:00Z"}`, nil)
+	b.callAPI("PUT", b.adminURL+"/v1/skus/bowl-large", `{"on_hand":9}`, nil)
 	expectIn := func(selector, text string) {
 		b.t.Helper()
 		b.waitFor(fmt.Sprintf(`document.querySelector(%q)?.textContent.includes(%q)`, selector, text))
 	}
 
-	b.visit("/#/skus?search=bowl", skuListReady)
-	b.selectShownSKUs()
+	b.selectSearch("bowl", 2)
 	b.clickButton("Restock")
 	b.fill("dialog [name=quantity]", "0")
 	b.clickButton("Update stock")
 	expectIn("dialog[open]", "Enter a number other than 0.")
 	b.fill("dialog [name=quantity]", "-5")
-	b.click("dialog [name=shortfall]")
 	b.clickButton("Update stock")
 	expectIn(".selected-sku", "choose to remove them even if too few are available.")
 

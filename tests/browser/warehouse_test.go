@@ -39,7 +39,7 @@ func (b *browser) checkLoss() {
 	b.visit("/#/sku/vase", `document.querySelector('.hero .number')?.textContent === '1'`)
 	b.clickButton("Restock")
 	b.fill("dialog [name=quantity]", "-2")
-	b.waitForText("recorded as a shortfall")
+	b.expectNoText("even if too few")
 	b.screenshotViewport("light-loss")
 	b.clickButton("Update stock")
 	b.waitForText("This will leave a shortfall of 1 unit.")

@@ -146,27 +146,27 @@ async function sendChange(target, act, done, {key = keyFor(act), allow, wasWarne
   }
 }
 
-// restock adds or removes units. Removing units from one SKU records a loss, which may leave a shortfall. For several
-// SKUs, the user must allow that explicitly.
+// restock adds or removes units. Removing units from one SKU records a loss, which may leave a shortfall after a question. For
+// several SKUs, the user must first allow shortfalls.
 function restock(whole) {
   // Units usually arrive for some sizes, and adding them to the others would oversell those.
   const target = withSKUChoice(whole, 'SKUs to restock', {only: isTracked, isChecked: () => false});
   const key = newKey();
   let listed; // The SKUs of a delivery note that has been sent, and the selection that they come from.
   let confirmedLoss; // A retry is not checked again, because the first attempt may have removed the units.
-  const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one)}), ` ${ALLOW_SHORTFALL}`,
+  const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox'}), ` ${ALLOW_SHORTFALL}`,
     el('small.note', {}, 'The sale then stops, and the excess is recorded as a shortfall. Incoming stock covers the shortfall first.'));
   const waitlist = el('p.notice', {hidden: true});
+  const isLoss = () => Number(quantityField.control.value) < 0;
   const showWaitlist = (sentence) => {
     text(waitlist, sentence);
-    waitlist.hidden = !sentence || !allowShortfall.hidden;
+    waitlist.hidden = !sentence || isLoss();
   };
   // A delivery is identified by its note, and an import stores no reason.
   const oninput = () => {
-    const isLoss = Number(quantityField.control.value) < 0;
-    allowShortfall.hidden = !isLoss;
-    noteField.hidden = isLoss;
-    reasonField.hidden = !isLoss && Boolean(noteField.control.value.trim());
+    allowShortfall.hidden = !isLoss() || Boolean(target.one);
+    noteField.hidden = isLoss();
+    reasonField.hidden = !isLoss() && Boolean(noteField.control.value.trim());
     showWaitlist(waitlist.textContent);
   };
   const noteField = field('Delivery note number (optional)', {name: 'note', maxLength: 255, oninput}, 'A delivery note is added only once to each SKU.');
@@ -235,7 +235,7 @@ function restock(whole) {
         return;
       }
       if (listed) throw new Error('This delivery may be partly recorded. Enter its note’s number again to finish it.');
-      if (shortfall && !allowShortfall.hidden) act.allow_negative = true;
+      if (n < 0 && (target.one || shortfall)) act.allow_negative = true;
       const loss = JSON.stringify([n, target.select, movement]);
       if (act.allow_negative && confirmedLoss !== loss) {
         await confirmShortfall({...target.select, ...act});
