@@ -16,6 +16,7 @@ func TestSaleDialogs(t *testing.T) {
 		step{"resume after a draw", b.checkResumeAfterFinishedDraw},
 		step{"unchecked draws", b.checkResumeWithUncheckedDraws},
 		step{"pulled sizes", b.checkPulledSizesAfterStop},
+		step{"shared new draw", b.checkSharedNewDraw},
 		step{"resume of a sold-out SKU", b.checkResumeOfSoldOutDraw},
 		step{"end during a new draw", b.checkEndDuringNewDraw},
 		step{"first start", b.checkFirstStart},
@@ -119,6 +120,21 @@ func (b *browser) checkPulledSizesAfterStop() {
 	b.clickButton("Resume with a new draw")
 	b.waitForMessage("2 SKUs resumed, with a new draw")
 	b.waitForSKUCount("prefix=hoodie-&filter=paused", 3)
+}
+
+// checkSharedNewDraw resumes two sizes after the others have got a new draw.
+func (b *browser) checkSharedNewDraw() {
+	b.createProduct("parka", b.drawSince(time.Minute))
+	b.callAPI("POST", b.adminURL+"/v1/bulk", `{"skus":["parka-XL","parka-XXL"],"paused":true}`, nil)
+	start := b.shardTime("demo").Add(time.Hour).UTC().Format(time.RFC3339)
+	b.callAPI("POST", b.adminURL+"/v1/bulk", `{"skus":["parka-S","parka-M","parka-L"],"rules":{"sale_starts_at":"`+start+`"}}`, nil)
+	b.visitProduct("parka")
+	b.clickButton("Resume parka")
+	b.waitForText("together with that of the product’s other SKUs")
+	b.expectNoText("get no new draw")
+	b.clickButton("Resume with a new draw")
+	b.waitForMessage("2 SKUs resumed, with a new draw")
+	b.expectSKU("parka-XL", fmt.Sprintf(`!sku.paused && Date.parse(sku.sale_starts_at) === Date.parse(%q)`, start))
 }
 
 func (b *browser) checkResumeOfSoldOutDraw() {
