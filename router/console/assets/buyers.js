@@ -24,8 +24,8 @@ export async function buyerCards(orders, searched, onChange) {
 function unknownSpellingCard(orderCount, searched) {
   return el('section.story.card', {},
     el('p', {}, el('b', {}, `The buyer ID of ${units(orderCount, 'order')} is spelled differently from “${searched}”.`)),
-    el('p', {}, 'It may differ in letter case, for example. Stockade cannot show the spelling for older orders. ',
-      'To see that buyer’s limits or erase their data, search for the exact buyer ID from your store’s records.'));
+    el('p', {}, 'It may differ in letter case, for example. To see that buyer’s limits or erase their data, open the order in your store’s own admin, ',
+      'copy the buyer ID exactly as it is written there, and search for it here. Stockade cannot show the spelling for older orders.'));
 }
 
 // erasureOffer returns the elements that offer an erasure if no buyer's card does. The audit log and the limits can keep a buyer ID
