@@ -25,7 +25,7 @@ func sameReservation(a, b allocator.Reservation) bool {
 		a.BuyerID == b.BuyerID && a.Reference == b.Reference &&
 		a.Created == b.Created && a.Expires == b.Expires && a.Ended == b.Ended && a.Revision == b.Revision && a.PreorderFilledAt == b.PreorderFilledAt && a.CurrentStatus == b.CurrentStatus && a.WaitlistPosition == b.WaitlistPosition &&
 		slices.Equal(a.Shipped, b.Shipped) && slices.Equal(a.Returned, b.Returned) && slices.Equal(a.Backordered, b.Backordered) &&
-		a.UnshippedKnown == b.UnshippedKnown && slices.Equal(a.Unshipped, b.Unshipped) && slices.Equal(a.Untracked, b.Untracked)
+		a.NeverOffered == b.NeverOffered && a.UnshippedKnown == b.UnshippedKnown && slices.Equal(a.Unshipped, b.Unshipped) && slices.Equal(a.Untracked, b.Untracked)
 }
 
 func sameReport(a, b *allocator.BucketReport) bool {

@@ -161,7 +161,7 @@ func acceptEveryRequest(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintln(w, `{"same":1}`)
 		return
 	}
-	if r.URL.Path == "/v1/bulk" {
+	if r.URL.Path == "/v1/bulk" || r.URL.Path == "/v1/bulk/undo" {
 		fmt.Fprintln(w, `{"total":1,"changed":1,"done":true}`)
 		return
 	}

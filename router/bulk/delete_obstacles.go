@@ -5,18 +5,11 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/wording"
-	"stockade/router/api"
 	"stockade/router/plan"
 )
 
 // The code of a rejected deletion names only the first obstacle, which is usually the running sale. This file finds the others, so
 // that nobody stops the sale of a SKU that has to stay anyway.
-
-// isDeletableAfterPause reports whether a deletion would not be rejected if the SKU were paused. It may still meet an objection.
-func isDeletableAfterPause(sku *plan.State, now api.Time) bool {
-	change := &plan.Change{SKU: sku.SKU, Paused: new(true), Delete: true}
-	return plan.For(sku, change, plan.Facts{Now: now}).Rejection == nil
-}
 
 // explainObstacles is notDeletableError for a SKU whose stock and containing bundle are known. The error keeps its code.
 func explainObstacles(sku *plan.State, err error) error {

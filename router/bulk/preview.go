@@ -202,7 +202,7 @@ func (p *Preview) readContainingBundles(ctx context.Context, skus []string, stat
 		state.ContainingBundle = bundleByComponent[sku]
 	}
 	for name, bundle := range selected {
-		if isDeletableAfterPause(bundle, p.now) {
+		if bundle.IsDeletableOncePaused() {
 			delete(bundles, name)
 		}
 	}
@@ -286,7 +286,7 @@ func (p *Preview) rejectDeletion(planned *plan.Plan) (needsPause bool) {
 	sku.ContainingBundle = p.bundleAfterPause[sku.SKU]
 	rejection := api.BulkRejection{
 		SKU:            sku.SKU,
-		NeedsPause:     isDeletableAfterPause(&sku, p.now),
+		NeedsPause:     sku.IsDeletableOncePaused(),
 		UnshippedUnits: sku.Stock.ProtectedSoldUnits(),
 	}
 	p.rejected = append(p.rejected, rejectedSKU{rejection, explainObstacles(planned.Before, router.PlanError(planned))})

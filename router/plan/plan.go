@@ -247,20 +247,19 @@ func (p *Plan) delete() {
 		p.NeedsStock = true
 		return
 	}
-	held := stock.Reserved + stock.ProtectedSoldUnits()
 	if !stock.protectsSoldUnits() && p.After.HasOwnStock() {
 		p.DiscardedUnits = stock.Committed
 	}
 	switch {
 	case !p.After.Paused && !p.After.hasEnded(p.now):
 		p.reject(Rejection{Code: allocator.CodeSKUOnSale})
-	case held > 0:
-		p.reject(Rejection{Code: allocator.CodeTooFewAvailableToRemove, Requested: held})
-	case p.After.ContainingBundle != "":
-		p.reject(Rejection{ContainingBundle: p.After.ContainingBundle})
-	default:
+	case p.After.IsDeletableOncePaused():
 		p.objectToDiscardedUnits()
 		p.After = nil
+	case stock.awaitedUnits() > 0:
+		p.reject(Rejection{Code: allocator.CodeTooFewAvailableToRemove, Requested: stock.awaitedUnits()})
+	default:
+		p.reject(Rejection{ContainingBundle: p.After.ContainingBundle})
 	}
 }
 

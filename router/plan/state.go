@@ -59,6 +59,14 @@ func (s *Stock) ProtectedSoldUnits() int64 {
 	return 0
 }
 
+// awaitedUnits returns the units that buyers are known to wait for.
+func (s *Stock) awaitedUnits() int64 { return s.Reserved + s.ProtectedSoldUnits() }
+
+// IsDeletableOncePaused reports whether no buyer and no bundle is known to need the SKU. Its deletion may still meet an objection.
+func (s *State) IsDeletableOncePaused() bool {
+	return s.ContainingBundle == "" && (s.Stock == nil || s.Stock.awaitedUnits() <= 0)
+}
+
 // IsBundle reports whether the SKU has components.
 func (s *State) IsBundle() bool { return len(s.Settings.Components) > 0 }
 

@@ -97,7 +97,7 @@ func TestSKUShowsStateOfDraw(t *testing.T) {
 	for asOf, state := range map[api.Time]string{start - 1: "scheduled to end at", start: "running until", end: "ended at"} {
 		var out strings.Builder
 		showSKU(&out, &api.SKU{AsOf: asOf, Policy: api.Policy{SaleStartsAt: start, DrawSeconds: 600}}, clusterSales{})
-		if want := "draw\t600 seconds, " + state + " " + end.String(); !strings.Contains(out.String(), want) {
+		if want := "draw\t600 seconds, " + state + " " + cli.FormatLocalTime(end); !strings.Contains(out.String(), want) {
 			t.Errorf("as of %s, %q is missing in\n%s", asOf, want, out.String())
 		}
 	}

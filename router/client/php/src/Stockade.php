@@ -900,7 +900,7 @@ class Stockade extends Client
      * List availability by SKU prefix.
      *
      * Returns the availability of all SKUs whose names start with `prefix`, sorted by name. Use this operation to show
-     * all sizes or locations of a product.
+     * all sizes of a product, or the products of a store.
      *
      * If the whole result fits on one page, `total` contains the sum over all SKUs.
      *
