@@ -559,6 +559,7 @@ func (h *modelReservation) asRead() allocator.Reservation {
 		}
 		r.Unshipped, r.UnshippedKnown = h.toLines(unshipped), true
 	}
+	r.NeverOffered = h.waited && !h.offered && !h.isOpen()
 	r.Backordered = h.toLines(h.backordered)
 	if len(r.Backordered) == 0 {
 		r.PreorderFilledAt = h.readyAt
@@ -570,6 +571,7 @@ func (h *modelReservation) asRead() allocator.Reservation {
 // units that were shipped by a cutoff. Before format 9, it omits the unshipped units.
 func (h *modelReservation) asResult() allocator.Reservation {
 	r := h.asRead()
+	r.NeverOffered = false
 	if h.m.rules < allocator.Rules9 {
 		r.OmitUnshipped()
 	}
