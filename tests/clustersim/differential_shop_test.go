@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -212,7 +213,9 @@ func documentOf(response *httptest.ResponseRecorder) document {
 	return d
 }
 
-// add adds a decoded JSON value under the given name. Of a timestamp, only its presence is kept.
+var timestampInText = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)
+
+// add adds a decoded JSON value under the given name. Of a timestamp, only its presence is kept, also within a warning.
 func (d document) add(name string, value any) {
 	field := name[strings.LastIndex(name, ".")+1:]
 	if slices.Contains(incomparableFields, field) {
@@ -233,7 +236,7 @@ func (d document) add(name string, value any) {
 			d.add(name+"."+key, item)
 		}
 	case string:
-		d[name] = value
+		d[name] = timestampInText.ReplaceAllString(value, "set")
 		if strings.HasSuffix(field, "_at") || field == "as_of" {
 			d[name] = "set"
 		}
