@@ -55,7 +55,8 @@ func (s *wholeSale) stopSales(t *testing.T, round *rounds.Round) {
 	s.cluster.administer(t, http.MethodPost, "/v1/cluster/stop-sales", nil)
 	round.RecordDelay("the stop", time.Since(began))
 	early.expectSteps(round, "keeps the cart and pays during a stop", func(v *shopVisit) bool {
-		return v.edit("socks", "1") && v.checkout.Reason == "sku-paused" && v.pay("good")
+		cart := v.checkout.Lines
+		return v.edit("socks", "1") && v.checkout.Lines == cart && v.pay("good")
 	})
 	s.expectRejection(t, s.newBuyer(), shoeSizes[2], "sku-paused")
 	s.cluster.administer(t, http.MethodPost, "/v1/cluster/resume-sales", nil)

@@ -262,8 +262,10 @@ var scenarios = []scenario{
 			r.expect("@desk", stockTotals{OnHand: 7, Committed: 1})
 		},
 		func(r *scenarioRun) {
+			// The other SKU can have another shard, by whose clock its creation followed the sale.
+			r.Values["returned"] = r.timeAfter("@used", r.Values["sold"])
 			r.post("/v1/reservations/$id/return",
-				`{"lines":[{"sku":"@desk","quantity":2,"restock_sku":"@used"}],"from":"shipped","happened_at":"$sold"}`)
+				`{"lines":[{"sku":"@desk","quantity":2,"restock_sku":"@used"}],"from":"shipped","happened_at":"$returned"}`)
 			r.expect("@used", stockTotals{OnHand: 2})
 		},
 	}},
