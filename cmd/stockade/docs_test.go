@@ -18,7 +18,7 @@ import (
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm/format"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // update makes the tests rewrite generated files instead of comparing them, as in "go test ./cmd/stockade -run

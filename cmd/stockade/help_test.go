@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"stockade/cmd/stockade/cli"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // outputAtWidth runs a command line with COLUMNS set to width, and returns its standard output.

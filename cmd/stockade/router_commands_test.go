@@ -12,7 +12,7 @@ import (
 
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // TestCommandsThroughRouter runs the commands that must contact other processes than the one in --ops-url.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // TestSalesCommandsAfterConcurrentChange changes the sales version between a command's read and its first write.

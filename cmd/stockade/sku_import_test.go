@@ -17,7 +17,7 @@ import (
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // TestImportUploadsFile checks that the command sends a file unchanged and prints the node's summary. After a temporary

@@ -8,7 +8,7 @@ import (
 
 	"stockade/internal/sleep"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // A change of a policy requires the version that it has planned, so other edits can defeat it again and again. This file keeps a

@@ -11,8 +11,8 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
 	"stockade/router/plan"
+	"stockade/router/problems"
 )
 
 // job is a node's copy of a bulk job. Shard 0 stores the job as a list of entries, and the copy is the result of

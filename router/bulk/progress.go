@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/router/warnings"
 )
 

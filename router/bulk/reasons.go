@@ -5,7 +5,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // This file words the reasons why single SKUs are rejected. Merchandisers read them in the console and in the CLI, and

@@ -11,7 +11,7 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/input"
+	"stockade/router/input"
 	"stockade/router/plan"
 	"stockade/router/policy"
 )

@@ -11,8 +11,8 @@ import (
 	"stockade/internal/stack"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
 	"stockade/router/plan"
+	"stockade/router/problems"
 )
 
 const (

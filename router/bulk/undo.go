@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
 	"stockade/router/plan"
+	"stockade/router/problems"
 )
 
 // UndoScope implements Change.

@@ -14,7 +14,7 @@ import (
 	"stockade/router/access"
 	"stockade/router/api"
 	"stockade/router/history"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/shard/cluster/clusterconfig"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 func TestEachRouteIsDefinedOnce(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"stockade/internal/testutil/suite"
 	"stockade/router/access"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/shard/cluster/clusterconfig"
 )
 

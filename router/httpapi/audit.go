@@ -15,7 +15,7 @@ import (
 	"stockade/router/api"
 	"stockade/router/history"
 	"stockade/router/httpapi/audittext"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // This file records administrative requests, which are those that need the stock, staff or admin role. A request that

@@ -6,7 +6,7 @@ import (
 
 	"stockade/router/api"
 	"stockade/router/history"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // maxLoggedSKUs is the number of SKUs that a log line or an audit log entry names, for a request that changes many.

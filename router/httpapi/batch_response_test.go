@@ -12,7 +12,7 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // TestRepeatedRejectionsInBatch checks that each item gets the problem of a single request, and is counted.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/router/stockfile"
 )
 

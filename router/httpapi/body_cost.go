@@ -10,7 +10,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/budget"
-	"stockade/router/httpapi/input"
+	"stockade/router/input"
 	"stockade/router/stockfile"
 )
 

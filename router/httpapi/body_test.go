@@ -20,7 +20,7 @@ import (
 	"stockade/internal/testutil/simtime"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/budget"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 const batchOfOne = `{"reservations":[` + reserveOneDemo + `]}`

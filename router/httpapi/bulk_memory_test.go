@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"stockade/router/httpapi/budget"
-	"stockade/router/httpapi/problems"
 	"stockade/router/httpapi/xlsx"
+	"stockade/router/problems"
 )
 
 // TestShortRequestsClaimTheMemoryOfTheirWork sends requests whose size says nothing about their memory to a node that has

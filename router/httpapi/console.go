@@ -15,8 +15,8 @@ import (
 	"stockade/internal/manual/search"
 	"stockade/router/api"
 	"stockade/router/console"
-	"stockade/router/httpapi/input"
 	"stockade/router/imports"
+	"stockade/router/input"
 )
 
 // consoleContentSecurityPolicy lets the console load resources only from this port, and forbids embedding it in

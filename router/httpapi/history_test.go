@@ -8,7 +8,7 @@ import (
 
 	"stockade/router/api"
 	"stockade/router/httpapi/budget"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // TestHistoryChoosesStep checks the step of a request that specifies none.

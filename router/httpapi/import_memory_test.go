@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // TestMemoryOfRejectedRows uses files that fill most of the budget even without their errors.

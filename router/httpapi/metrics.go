@@ -14,7 +14,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/overload"
 	"stockade/router/console"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // opNone is the operation label for requests that match no route.

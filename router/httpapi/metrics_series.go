@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // createStorefrontSeries creates the counters for every outcome of a storefront request, with the value 0. Prometheus

@@ -14,7 +14,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router/console"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/shard/shardrpc"
 	"stockade/tests/harness/fakeshards"
 )

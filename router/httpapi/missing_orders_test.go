@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 func TestOnlyAdministratorAcceptsMissingOrders(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // movementBatchAuditDetail describes a batch of stock movements in the log and the audit log.

@@ -11,7 +11,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/platform"
 	"stockade/router/api"
-	"stockade/router/httpapi/input"
+	"stockade/router/input"
 )
 
 // movementsBody returns a batch whose items have the given members and a time.

@@ -11,7 +11,7 @@ import (
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/shard/shardrpc"
 	"stockade/tests/harness/fakeshards"
 )

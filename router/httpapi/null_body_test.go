@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // TestNullIsAnOmittedBody sends the body null to every operation that reads JSON. Clients that NSwag generates send it

@@ -24,7 +24,7 @@ import (
 	"stockade/internal/testutil/openapitest"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // The tests in this file compare the handlers with openapi.json. They cover the routes, the error codes, the

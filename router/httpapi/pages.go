@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 const (

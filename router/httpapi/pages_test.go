@@ -9,7 +9,7 @@ import (
 
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/shard/shardrpc"
 )
 

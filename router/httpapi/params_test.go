@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/fuzzing"
-	"stockade/router/httpapi/input"
+	"stockade/router/input"
 )
 
 // These constants limit the memory for parsing a key, which needs an unescaped copy whose buffer grows twice.

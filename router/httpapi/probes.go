@@ -9,7 +9,7 @@ import (
 
 	"stockade/router/api"
 	"stockade/router/diagnose"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // headerExcludeFallback makes GET /readyz fail on a fallback node, if its value is 1.

@@ -10,7 +10,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/history"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // This file serves the batches of turns and of purchase tokens. Each item takes the path of its single request.

@@ -6,7 +6,7 @@ import (
 
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // maxParallelBatchItems limits the items of one batch that block at the same time. They share Raft entries and barriers.

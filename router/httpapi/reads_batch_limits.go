@@ -7,7 +7,7 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // This file limits the memory and the work of a batch that reads reservations, whose sizes are unknown in advance.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/shard/cluster/clusterconfig"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/shard/cluster/clusterconfig"
 )
 

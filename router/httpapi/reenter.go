@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // reenterAuditDetail describes a batch of re-entered orders in the log and the audit log, which must not contain buyer IDs.

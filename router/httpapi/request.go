@@ -13,7 +13,7 @@ import (
 	"stockade/router/api"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/budget"
-	"stockade/router/httpapi/input"
+	"stockade/router/input"
 	"stockade/router/warnings"
 )
 

@@ -12,7 +12,7 @@ import (
 	"stockade/internal/testutil/simtime"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/shard/shardrpc"
 	"stockade/tests/harness/fakeshards"
 )

@@ -7,7 +7,7 @@ import (
 	"stockade/internal/overload"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/budget"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // This file claims the memory of large responses, which stays in use for as long as the client does not read them.

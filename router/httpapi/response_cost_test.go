@@ -10,7 +10,7 @@ import (
 	"stockade/allocator"
 	"stockade/router/api"
 	"stockade/router/httpapi/budget"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // largeOrderLines gives a confirmed order a response of more than maxUnclaimedPartBytes.

@@ -6,8 +6,8 @@ import (
 
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
 	"stockade/router/plan"
+	"stockade/router/problems"
 )
 
 // drawCheckTimeout limits the search for interrupted draws, which lists all SKUs, if the request has no timeout.

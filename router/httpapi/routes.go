@@ -9,7 +9,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router/access"
-	"stockade/router/httpapi/input"
+	"stockade/router/input"
 	"stockade/shard/cluster/clusterconfig"
 )
 

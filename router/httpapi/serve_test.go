@@ -20,7 +20,7 @@ import (
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/eventloop"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/shard/shardrpc"
 	"stockade/tests/harness/fakeshards"
 )

@@ -7,8 +7,8 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/input"
 	"stockade/router/httpapi/xlsx"
+	"stockade/router/input"
 )
 
 // listSKUs handles GET /v1/skus.

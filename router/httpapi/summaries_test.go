@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/jargon"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // messageField matches the start of a field that can contain a message.

@@ -8,7 +8,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // newHarnessWithPostage returns a harness that also has the untracked SKU postage.

@@ -9,7 +9,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // invalidRequestCase is a request that must get status 400. wantErrorsAt lists the expected error locations, each

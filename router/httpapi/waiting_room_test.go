@@ -8,7 +8,7 @@ import (
 
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 func TestPurchaseToken(t *testing.T) {

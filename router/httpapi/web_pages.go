@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // This file keeps foreign web pages from using a port through their visitor's browser.

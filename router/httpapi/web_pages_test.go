@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 func TestIsLocalHost(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"stockade/internal/skuname"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
 	"stockade/router/plan"
+	"stockade/router/problems"
 	"stockade/router/stockfile"
 	"stockade/router/warnings"
 )

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/router/stockfile"
 )
 

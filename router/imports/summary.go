@@ -11,7 +11,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // ResultFunc returns the result of the row with the given index.

@@ -7,7 +7,7 @@ import (
 
 	"stockade/router"
 	"stockade/router/bulk"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // undoRecord connects an import to the bulk job that stores what is needed to undo it.

@@ -8,7 +8,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/tests/harness/proctest"
 )
 

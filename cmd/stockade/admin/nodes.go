@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // This file finds the nodes for a backup or a restore, which a standalone router cannot serve.

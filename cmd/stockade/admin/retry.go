@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"stockade/internal/sleep"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 const (

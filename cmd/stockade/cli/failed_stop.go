@@ -5,7 +5,7 @@ import (
 	"io"
 	"strings"
 
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // failedStopError is the error of a command that should have stopped sales.

@@ -9,7 +9,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 func TestSummaryIsFollowedByTheNextStepOfTheCommand(t *testing.T) {

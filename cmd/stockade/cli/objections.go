@@ -7,7 +7,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // ObjectionsError returns the error that a change would get for the objections of its dry run. It returns nil if there

@@ -18,7 +18,7 @@ import (
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/wording"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // errorTranslator formats API errors for the user of one command. It shows the server's summary, and adds the

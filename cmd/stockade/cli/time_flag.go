@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"stockade/router/api"
-	"stockade/router/httpapi/input"
+	"stockade/router/input"
 )
 
 // AddTimeFlag adds a flag that parses a timestamp into at.

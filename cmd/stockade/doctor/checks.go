@@ -13,7 +13,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
 	"stockade/router/diagnose"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // The severity levels of a finding.

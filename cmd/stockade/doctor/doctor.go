@@ -22,7 +22,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
 	"stockade/router/diagnose"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // examinationStepTimeout limits each step of the examination: finding the cluster, querying its nodes, and testing the

@@ -18,7 +18,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/shard/shardrpc"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // passedChecks returns the message of each finding that is ok, by the name of its check.

@@ -14,7 +14,7 @@ import (
 	"stockade/cmd/stockade/reentry/missing"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // keyPrefix starts each idempotency key. The rest of a key comes from the source.

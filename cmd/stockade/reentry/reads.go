@@ -9,7 +9,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
-	"stockade/router/httpapi/input"
+	"stockade/router/input"
 )
 
 const (

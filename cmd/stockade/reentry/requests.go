@@ -13,7 +13,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/internal/sleep"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 func TestBatchesAreBounded(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 	"stockade/shard"
 	"stockade/shard/backup"
 	"stockade/shard/shardrpc"

@@ -9,7 +9,7 @@ import (
 	"stockade/router/api"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // startupGate is an HTTP handler that responds with "not ready" until open is called. It lets a port listen

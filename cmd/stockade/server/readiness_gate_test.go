@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // TestReadinessGate checks the responses before and after the gate is opened.

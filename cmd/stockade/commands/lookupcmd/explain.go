@@ -13,7 +13,7 @@ import (
 
 	"stockade/cmd/stockade/cli"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
+	"stockade/router/problems"
 )
 
 // NewExplainCommand returns the "stockade explain" command.

@@ -14,8 +14,8 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
 	"stockade/router/api"
-	"stockade/router/httpapi/problems"
 	"stockade/router/imports"
+	"stockade/router/problems"
 	"stockade/router/stockfile"
 )
 

@@ -20,7 +20,7 @@ import (
 
 // loadOpenAPI returns the OpenAPI document, which it parses only once.
 var loadOpenAPI = sync.OnceValue(func() *openapitest.Document {
-	text, err := os.ReadFile("../openapi.json")
+	text, err := os.ReadFile("../httpapi/openapi.json")
 	if err != nil {
 		panic(err)
 	}

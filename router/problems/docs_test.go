@@ -16,10 +16,10 @@ import (
 var update = flag.Bool("update", false, "rewrite the generated part of docs/errors.md")
 
 const (
-	docsPath = "../../../docs/errors.md"
+	docsPath = "../../docs/errors.md"
 
 	// docsMarker ends the handwritten introduction of the page.
-	docsMarker = "<!-- The rest of this page is generated: go test ./router/httpapi/problems -run Docs -update -->\n"
+	docsMarker = "<!-- The rest of this page is generated: go test ./router/problems -run Docs -update -->\n"
 
 	docsWidth = 120
 )
