@@ -225,7 +225,7 @@ plant "planner: no objection rejects a change" router/plan/objections.go \
 	'return !c.Allowed.Has(code) &&' 'return false && !c.Allowed.Has(code) &&' ./router/httpapi TestEveryPathHasTheSamePlan
 
 # The tools that record stock.
-shelf=(./cmd/stockade 'TestShelf$')
+shelf=(./tests/cli 'TestShelf$')
 plant "tools: the restock route ignores the time of a delivery" router/skus.go \
 	'At:          allocator.Millis(req.HappenedAt),' '' "${shelf[@]}"
 plant "tools: a bulk change ignores the time of a delivery" router/bulk/delta.go \

@@ -4,60 +4,46 @@
 // flags, the help text and the output, and package cli contains the code that they share. The other subpackages do the
 // work. For example, server runs nodes and routers, settings loads the configuration, and admin calls the admin API.
 //
-// Tests that run whole commands are in this package, so that the server is linked into only one test binary for them.
+// The tests of whole commands are in tests/cli.
 package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"log"
-	"log/slog"
 	"os"
 	"os/signal"
 	"slices"
 	"syscall"
 
 	"github.com/mattn/go-colorable"
-	"github.com/spf13/cobra"
-	_ "golang.org/x/crypto/x509roots/fallback" // Public CAs for systems that have none, such as the container image.
 
 	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/commands"
 	"stockade/cmd/stockade/server"
-	"stockade/cmd/stockade/settings"
-	"stockade/shard"
 )
 
 // version and commit are set with linker flags in a release build. Other builds use the version control information
 // that the go command embeds.
 var version, commit string
 
-// Exit codes.
-const (
-	exitOK          = 0
-	exitError       = 1 // The command failed. Standard error has one line with the reason.
-	exitUsage       = 2 // The command line is invalid.
-	exitNeedsRepair = 3 // A node exited, and cannot restart until an operator repairs its data.
-)
-
 func main() {
+	build := cli.ReadVersionInfo(version, commit)
 	os.Exit(runWithSignalContext(func(ctx context.Context) int {
 		defer colorable.EnableColorsStdout(nil)() // Without this call, Windows prints escape sequences as text.
 		stderr := cli.ProtectIfTerminal(os.Stderr)
-		if isService(os.Args[1:]) {
+		if isService(build, os.Args[1:]) {
 			queue := startLogQueue(stderr)
 			defer queue.Close()
 			stderr = queue
 		}
-		return run(ctx, os.Args[1:], cli.ProtectIfTerminal(os.Stdout), stderr)
+		return commands.Run(ctx, build, os.Args[1:], cli.ProtectIfTerminal(os.Stdout), stderr)
 	}))
 }
 
 // isService reports whether a command line runs until it is stopped, and has a log.
-func isService(args []string) bool {
-	cmd, _, err := newRootCommand().Find(args)
+func isService(build cli.VersionInfo, args []string) bool {
+	cmd, _, err := commands.NewRoot(build).Find(args)
 	return err == nil && slices.Contains([]string{"dev", "node", "router", "events"}, cmd.Name()) && cmd.Parent() == cmd.Root()
 }
 
@@ -81,48 +67,4 @@ func runWithSignalContext(f func(context.Context) int) int {
 		cancel(context.Cause(signaled))
 	})
 	return f(ctx)
-}
-
-// newRootCommand builds the "stockade" command for this build.
-func newRootCommand() *cobra.Command { return commands.NewRoot(cli.ReadVersionInfo(version, commit)) }
-
-// run executes a command line until it completes or ctx is canceled, and returns the exit code. It writes an error
-// to stderr as a log record if the log format is JSON, as a problem document with --json, and otherwise as text.
-func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	root := newRootCommand()
-	root.SetArgs(args)
-	root.SetOut(stdout)
-	root.SetErr(stderr)
-	cmd, err := root.ExecuteContextC(ctx)
-	err = cli.FlushWarnings(cmd, err)
-	if err == nil {
-		return exitOK
-	}
-	code, advice := exitError, ""
-	if slip, isSlip := errors.AsType[settings.SlipError](err); isSlip {
-		err = cli.UsageErrorf(cmd, "%v", slip)
-	}
-	var usage *cli.UsageError
-	if errors.As(err, &usage) {
-		code, advice = exitUsage, "\nTry: "+usage.Command+" --help"
-	}
-	if cmd.Name() == "node" || cmd.Name() == "router" {
-		err = server.ExplainPermissionError(err)
-	}
-	if (cmd.Name() == "node" || cmd.Name() == "dev") && shard.RestartWouldFailAgain(err) {
-		code = exitNeedsRepair
-	}
-	stderr = server.ExitReasonWriter(stderr)
-	switch {
-	case errors.Is(err, cli.ErrAlreadyReported) || errors.Is(err, server.ErrAlreadyLogged):
-	case settings.IsLogFormatJSON(cmd.Flags()):
-		slog.New(slog.NewJSONHandler(stderr, nil)).Error(err.Error() + advice)
-	case code == exitUsage: // Always use text, because the --json flag itself may be invalid.
-		fmt.Fprintf(stderr, "stockade: %v%s\n", err, advice)
-	case cli.WantsJSON(cmd):
-		fmt.Fprintf(stderr, "%s\n", cli.EncodeProblem(err))
-	default:
-		fmt.Fprintf(stderr, "stockade: %v\n", err)
-	}
-	return code
 }

@@ -13,7 +13,7 @@ import (
 
 // blockTests lists the tests that read code blocks from the pages that they name, with the languages that they read.
 var blockTests = map[string][]string{
-	"cmd/stockade/guide_test.go":          {"sh", "json"},
+	"tests/cli/guide_test.go":             {"sh", "json"},
 	"tests/e2e/operations_test.go":        {"sh", "python"},
 	"examples/shop/tests/test_guide.py":   {"sql", "python"},
 	"examples/shop/tests/test_outages.py": {"sql"},

@@ -1,4 +1,4 @@
-// Package commands assembles the commands of its subpackages. The program runs them, and deploy/manpages documents them.
+// Package commands assembles the commands of its subpackages, and runs a command line. deploy/manpages documents them.
 package commands
 
 import (
@@ -34,7 +34,7 @@ func NewRoot(build cli.VersionInfo) *cobra.Command {
 		Use:   "stockade",
 		Short: "Inventory reservation service that never oversells",
 		Long:  rootHelp,
-		// run prints errors itself, in one line and without the whole help.
+		// Run prints errors itself, in one line and without the whole help.
 		SilenceErrors:     true,
 		SilenceUsage:      true,
 		Version:           build.Version,

@@ -11,7 +11,7 @@ import (
 )
 
 // Dir is the directory of the Prometheus files. The path is valid for tests two levels below the repository's root,
-// such as those in cmd/stockade and tests/e2e.
+// such as those in tests/cli and tests/e2e.
 const Dir = "../../deploy/prometheus"
 
 // Rule is an alerting rule, which has Alert set, or a recording rule, which has Record set.

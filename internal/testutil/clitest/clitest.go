@@ -1,4 +1,4 @@
-// Package clitest has helpers for tests that run the stockade command. The tests in cmd/stockade run the command in
+// Package clitest has helpers for tests that run the stockade command. The tests in tests/cli run the command in
 // their own process, and those in tests/e2e and tests/clients run the binary with package proctest.
 package clitest
 
