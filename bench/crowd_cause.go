@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"strings"
 	"syscall"
@@ -87,13 +88,13 @@ func causeOfError(err error) Cause {
 		}
 		return Cause{Status: e.Problem.Status, Code: e.Problem.Code}
 	}
-	var timeout interface{ Timeout() bool }
+	timeout, isTimeout := errors.AsType[net.Error](err)
 	switch {
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.EADDRNOTAVAIL):
 		return causeGeneratorSockets
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return causeConnectionRefused
-	case errors.As(err, &timeout) && timeout.Timeout():
+	case isTimeout && timeout.Timeout():
 		return causeTimeout
 	default:
 		return causeConnectionFailed

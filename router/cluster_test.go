@@ -185,14 +185,13 @@ func TestInternalCodesAreHidden(t *testing.T) {
 	for _, code := range allocator.Codes() {
 		result := allocator.Result{Code: code}.AppendTo(nil)
 		_, err := decodeResponse(shardrpc.Response{Outcome: shardrpc.Applied, Result: result})
-		var rejection *Rejection
 		switch code {
 		case allocator.CodeOK:
 			if err != nil {
 				t.Errorf("code %v returned %v, want nil", code, err)
 			}
 		case allocator.CodeHomeShardChanged, allocator.CodeTransferGap, allocator.CodeOutboxFull, allocator.CodeNotWithinLimitGroup:
-			if err == nil || errors.As(err, &rejection) {
+			if _, ok := errors.AsType[*Rejection](err); err == nil || ok {
 				t.Errorf("code %v returned %v, want an error that is not a rejection", code, err)
 			}
 		case allocator.CodeNoBucket:

@@ -105,8 +105,7 @@ func (r *core) outageError(shard allocator.ShardID) error {
 
 // asUnavailable converts a *shardrpc.UnavailableError to an *Unavailable. It returns other errors unchanged.
 func asUnavailable(err error) error {
-	var u *shardrpc.UnavailableError
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*shardrpc.UnavailableError](err); ok {
 		return shardUnavailable(u.Shard, u.Reason, u.Since)
 	}
 	return err

@@ -109,7 +109,8 @@ func TestStockChanges(t *testing.T) {
 	if _, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Delta: -100, Reason: "all gone"}); !isRejectedWith(err, allocator.CodeTooFewAvailableToRemove) {
 		t.Errorf("removing more units than exist returned %v, want CodeTooFewAvailableToRemove", err)
 	}
-	if _, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Reason: "nothing"}); !errors.As(err, new(*Invalid)) {
+	_, err := r.Adjust(ctx, "a", "", &api.AdjustRequest{Reason: "nothing"})
+	if _, ok := errors.AsType[*Invalid](err); !ok {
 		t.Errorf("an adjustment by 0 returned %v, want an *Invalid", err)
 	}
 	if _, err := r.Restock(ctx, "b", "k", &api.RestockRequest{Quantity: 1}); !isRejectedWith(err, allocator.CodeSKUNotFound) {
@@ -207,8 +208,7 @@ func TestInexactCutsAreReadAgain(t *testing.T) {
 		}
 		inconsistent = 1 << 30
 		_, err := r.Stock(t.Context(), "a", true)
-		var u *Unavailable
-		if !errors.As(err, &u) || u.Shard != allocator.AnchorShard("a", 2) || u.Reason != shardrpc.ReasonDeadline {
+		if u, ok := errors.AsType[*Unavailable](err); !ok || u.Shard != allocator.AnchorShard("a", 2) || u.Reason != shardrpc.ReasonDeadline {
 			t.Errorf("with reports that stay inconsistent, Stock returned %v, want a deadline error for the anchor shard", err)
 		}
 	})
@@ -233,8 +233,7 @@ func TestReadsNameUnavailableShard(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			err := read(ctx)
 			cancel()
-			var u *Unavailable
-			if !errors.As(err, &u) || u.Shard != 1 || u.Since.IsZero() || u.Since.Before(began) {
+			if u, ok := errors.AsType[*Unavailable](err); !ok || u.Shard != 1 || u.Since.IsZero() || u.Since.Before(began) {
 				t.Errorf("%s: got %+v, want an *Unavailable for shard 1 with the start of the outage", name, err)
 			}
 		}
@@ -266,8 +265,8 @@ func TestAvailableUnits(t *testing.T) {
 		c.SetDown("n2", true) // It leads shard 1.
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
-		var u *Unavailable
-		if _, err := r.AvailableUnits(ctx, skus); !errors.As(err, &u) || u.Shard != 1 {
+		_, err = r.AvailableUnits(ctx, skus)
+		if u, ok := errors.AsType[*Unavailable](err); !ok || u.Shard != 1 {
 			t.Errorf("with shard 1 down, got %v, want an *Unavailable for that shard", err)
 		}
 	})
@@ -311,7 +310,8 @@ func TestListIsMergedInOrder(t *testing.T) {
 func TestBadCursors(t *testing.T) {
 	r := newFakeCluster(t, 2).router(t)
 	for _, cursor := range []string{"?", "MmE"} { // "MmE" decodes to "2a", which has an unknown version.
-		if _, _, err := r.ListSKUs(t.Context(), SKUSelection{}, cursor, 1); !errors.As(err, new(*Invalid)) {
+		_, _, err := r.ListSKUs(t.Context(), SKUSelection{}, cursor, 1)
+		if _, ok := errors.AsType[*Invalid](err); !ok {
 			t.Errorf("the cursor %s returned %v, want an *Invalid", cursor, err)
 		}
 	}

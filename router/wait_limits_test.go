@@ -138,13 +138,12 @@ func TestWaitingRequestsHaveSeparateLimit(t *testing.T) {
 		r := c.router(t, func(r *Router) { r.inFlightLimit, r.core.waitLimiter.limit = 1, 3 })
 		mustCreateSKU(t, r, "a", 10)
 		ended := startWaitingRequests(t.Context(), t, c, r, "1", "2", "3")
-		var u *Unavailable
-		if _, err := r.Reserve(t.Context(), waitingRequest(time.Second, "4")); !errors.As(err, &u) || !u.TooManyWaitingRequests || !u.RejectedByRouter {
+		_, err := r.Reserve(t.Context(), waitingRequest(time.Second, "4"))
+		if u, ok := errors.AsType[*Unavailable](err); !ok || !u.TooManyWaitingRequests || !u.RejectedByRouter {
 			t.Errorf("a waiting request above the limit returned %v, want a local *Unavailable with Waiting", err)
 		}
-		_, err := collectOutcomes(t.Context(), r.ReserveBatchAsync, []api.ReserveBatchItem{waitingRequest(time.Second, "5"), singleRequest("a", 1, "6")})
-		u = nil
-		if !errors.As(err, &u) || !u.TooManyWaitingRequests {
+		_, err = collectOutcomes(t.Context(), r.ReserveBatchAsync, []api.ReserveBatchItem{waitingRequest(time.Second, "5"), singleRequest("a", 1, "6")})
+		if u, ok := errors.AsType[*Unavailable](err); !ok || !u.TooManyWaitingRequests {
 			t.Errorf("a batch with a waiting request above the limit returned %v, want an *Unavailable with Waiting", err)
 		}
 		mustReserve(t, r, singleRequest("a", 1, "7"))
@@ -196,8 +195,8 @@ func testWaitingClientDisconnects(t *testing.T, key string, batch bool) {
 		ended = startWaitingRequests(ctx, t, c, r, key)
 	}
 	leave()
-	var unknown *UnknownOutcome
-	if err := <-ended; !errors.As(err, &unknown) {
+	err := <-ended
+	if _, ok := errors.AsType[*UnknownOutcome](err); !ok {
 		t.Errorf("the abandoned request returned %v, want an *UnknownOutcome", err)
 	}
 	if requests, open := r.waitLimiter.connectedRequests.Load(), r.waitLimiter.outstandingProposals.Load(); requests != 0 || open != 1 {
@@ -272,8 +271,8 @@ func TestAbandonedProposalsAreLimited(t *testing.T) {
 			ctx, leave := context.WithCancel(t.Context())
 			ended := startWaitingRequests(ctx, t, c, r, fmt.Sprint(i))
 			leave()
-			var u *Unavailable
-			if err := <-ended; !errors.As(err, &u) {
+			err := <-ended
+			if _, ok := errors.AsType[*Unavailable](err); !ok {
 				admitted++
 			}
 		}
@@ -301,8 +300,7 @@ func TestAbandonedBatchKeepsResults(t *testing.T) {
 		waitForDispatch()
 		leave()
 		out := <-got
-		var unknown *UnknownOutcome
-		if out[0].Err != nil || !errors.As(out[1].Err, &unknown) {
+		if _, ok := errors.AsType[*UnknownOutcome](out[1].Err); out[0].Err != nil || !ok {
 			t.Errorf("the items returned %v and %v, want success and an unknown outcome", out[0].Err, out[1].Err)
 		}
 		c.ApplyHeldProposals()

@@ -60,8 +60,8 @@ func explainFullDisk(err error) error {
 func (n *Node) saveFault(err error) {
 	cfg := &n.cfg
 	f := shardrpc.Fault{Reason: err.Error(), At: cfg.Clock.Wall().UTC()}
-	var stateMachineErr *stateMachineError
-	var damage *wal.DamageError
+	stateMachineErr, isStateMachineErr := errors.AsType[*stateMachineError](err)
+	damage, isDamage := errors.AsType[*wal.DamageError](err)
 	switch {
 	case errors.Is(err, format.ErrUnknown), wal.IsAccessError(err): // The wrong version or user started the node.
 		return
@@ -70,9 +70,9 @@ func (n *Node) saveFault(err error) {
 		f.IsDiskFull = true
 		n.shutdown.fault.Store(&f)
 		return
-	case errors.As(err, &stateMachineErr):
+	case isStateMachineErr:
 		f.Shard = &stateMachineErr.shard
-	case !errors.As(err, &damage):
+	case !isDamage:
 		return
 	default:
 		f.IsStorageFault = true

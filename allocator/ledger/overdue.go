@@ -113,15 +113,15 @@ func (s *State) sweepOverduePages(previous allocator.Millis) {
 // trimOverduePage trims the page at an index. If the shard then has too many overdue orders, it purges those of the oldest pages.
 func (s *State) trimOverduePage(at int) {
 	receipts := &s.records.Receipts
-	s.trimReceiptPage(at, true)
+	s.trimReceiptPage(at, records.FateKeep)
 	for receipts.OverdueWeight() > allocator.MaxOverdueOrders {
 		oldest := slices.IndexFunc(receipts.Pages, func(p *records.ReceiptPage) bool { return p.OverdueWeight() > 0 })
-		s.trimReceiptPage(oldest, false)
+		s.trimReceiptPage(oldest, records.FatePurge)
 	}
 }
 
-// trimReceiptPage purges the finished orders of a page, and also its overdue orders unless keepsOverdue is set.
-func (s *State) trimReceiptPage(at int, keepsOverdue bool) {
+// trimReceiptPage purges the finished orders of a page, and keeps or purges its overdue orders.
+func (s *State) trimReceiptPage(at int, overdueFate records.ReceiptFate) {
 	p := s.records.Receipts.Pages[at]
 	countWork(&s.clock.numPagesPurgedAtTimestamp, receiptPageWeight(p), maxPagePurgesPerTimestamp)
 	trim := records.PageTrim{PurgesOperations: s.returnWindowExpired(p.LastReturnWindowStart)}
@@ -134,7 +134,7 @@ func (s *State) trimReceiptPage(at int, keepsOverdue bool) {
 		switch state := order.state(s.clock.now - s.ReturnWindow()); {
 		case state == orderReturnable:
 			trim.Fates[r.RecordIndex] = records.FateKeep
-		case state == orderOverdue && keepsOverdue:
+		case state == orderOverdue && overdueFate == records.FateKeep:
 			trim.OverdueWeight += allocator.CartWeight(int(r.LineCount))
 			trim.Fates[r.RecordIndex] = records.FateKeep
 			if r.Buyer != (allocator.BuyerHash{}) && !order.isPreorder && !s.countsTowardBuyerLimit(p, r) {

@@ -124,8 +124,8 @@ func TestRetriesUntilTimeout(t *testing.T) {
 		runInVirtualTime(t, Config{Timeout: 3 * time.Second}, f, func(t *testing.T, c *Client) {
 			began := time.Now()
 			_, err := c.Reserve(t.Context(), "k", reserveOneUnit)
-			var e *Error
-			if !errors.Is(err, row.want) || !errors.As(err, &e) || e.Final || e.Key != "k" || e.Attempts != len(f.requests()) || e.Attempts < 2 {
+			e, ok := errors.AsType[*Error](err)
+			if !errors.Is(err, row.want) || !ok || e.Final || e.Key != "k" || e.Attempts != len(f.requests()) || e.Attempts < 2 {
 				t.Errorf("%s: got the error %v, want %v with the key k and every attempt counted", row.name, err, row.want)
 			}
 			if took := time.Since(began); took > 3*time.Second || took < 2*time.Second {

@@ -83,13 +83,13 @@ func ExampleClient_Reserve() {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	r, err := c.Reserve(ctx, "order-4712-checkout-1", api.ReserveRequest{SKU: "demo", Quantity: 3})
-	var e *client.Error
+	e, isClientError := errors.AsType[*client.Error](err)
 	switch {
 	case err == nil && r.StatusNow != "":
 		fmt.Println("the key was used before, and its reservation is", r.StatusNow)
 	case err == nil:
 		fmt.Println("reserved")
-	case errors.Is(err, client.InsufficientStock) && errors.As(err, &e):
+	case errors.Is(err, client.InsufficientStock) && isClientError:
 		fmt.Printf("only %d left\n", *e.Problem.Available)
 	case client.KindOf(err) == api.KindRejected:
 		fmt.Println("the order has failed:", err)

@@ -64,7 +64,7 @@ func describeSaleState(m *api.Moment) string {
 // explainUncountedSales returns the reason why sales cannot be counted at the moment, or an empty string if they can.
 // err is the result of reading the selected SKU, if there is one.
 func explainUncountedSales(m *api.Moment, err error) string {
-	if rejection := new(router.Rejection); m.SKU != nil || errors.As(err, &rejection) {
+	if _, isRejected := errors.AsType[*router.Rejection](err); m.SKU != nil || isRejected {
 		return "" // The SKU was read, or does not exist.
 	}
 	var leaderless []string

@@ -142,6 +142,12 @@ func (s *loopServer) startLoops() error {
 	return nil
 }
 
+// temporaryError is an error that can tell whether a retry may succeed.
+type temporaryError interface {
+	error
+	Temporary() bool
+}
+
 // accept distributes new connections to the loops in turn.
 func (s *loopServer) accept(listener net.Listener) error {
 	const longestPause = time.Second
@@ -155,11 +161,11 @@ func (s *loopServer) accept(listener net.Listener) error {
 			}
 			continue
 		}
-		var temporary interface{ Temporary() bool }
+		temporary, isTemporary := errors.AsType[temporaryError](err)
 		switch {
 		case s.shuttingDown.Load():
 			return http.ErrServerClosed
-		case !errors.As(err, &temporary) || !temporary.Temporary():
+		case !isTemporary || !temporary.Temporary():
 			return err
 		}
 		select { // The process probably has too many open files, so back off.

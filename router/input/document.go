@@ -146,8 +146,7 @@ func (d *Decoder) checkSyntax(body []byte) bool {
 // addSyntaxError records an error of the JSON parser as a field error.
 func (d *Decoder) addSyntaxError(err error) {
 	pointer, detail := "", "is incomplete: unexpected end of JSON input"
-	var syntax *jsontext.SyntacticError
-	if errors.As(err, &syntax) {
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		pointer = string(syntax.JSONPointer)
 		switch {
 		case errors.Is(err, jsontext.ErrDuplicateName):

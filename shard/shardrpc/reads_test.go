@@ -151,8 +151,7 @@ func TestReadsEndWithTheirContext(t *testing.T) {
 		defer cancel()
 		began := time.Now()
 		_, err := d.ListSKUs(ctx, ListSKUsRequest{})
-		var u *UnavailableError
-		if !errors.As(err, &u) || u.Reason != ReasonNotReady || !u.Since.Equal(began) {
+		if u, ok := errors.AsType[*UnavailableError](err); !ok || u.Reason != ReasonNotReady || !u.Since.Equal(began) {
 			t.Errorf("the read returned %v, want an UnavailableError with ReasonNotReady since %v", err, began)
 		}
 		d.Directory().Close()

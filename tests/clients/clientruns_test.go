@@ -123,7 +123,7 @@ func runGoClient(t *testing.T, _ string, calls []conformanceCall) (outcomes []ca
 			continue
 		}
 		o := callOutcome{}
-		if e := (*client.Error)(nil); errors.As(err, &e) {
+		if e, ok := errors.AsType[*client.Error](err); ok {
 			failed := map[string]any{"unknown": e.Unknown, "key": e.Key, "message": e.Error(), "has_request_id": e.RequestID != ""}
 			failed["kind"] = string(client.KindOf(err))
 			if e.Problem != nil {

@@ -370,11 +370,11 @@ func flipBitInFile(path string, size int64, rng *rand.Rand) error {
 func (sim *simulation) restartDamagedNode(h *host, path string) error {
 	h.reconnect()
 	err := h.open()
-	var damaged *wal.DamageError
+	damaged, isDamaged := errors.AsType[*wal.DamageError](err)
 	switch {
 	case err == nil:
 		sim.faultCounts["harmless damage"]++
-	case errors.As(err, &damaged) && strings.HasPrefix(damaged.Path, h.dir()):
+	case isDamaged && strings.HasPrefix(damaged.Path, h.dir()):
 		sim.faultCounts["damage detected at startup"]++
 		advice := regexp.MustCompile(`move the directory (\S+) away`).FindStringSubmatch(damaged.Repair)
 		if err := os.RemoveAll(advice[1]); err != nil {

@@ -138,8 +138,7 @@ func (sim *simulation) commitConfigChange(change clusterconfig.Change) {
 				_, err = n.Change(ctx, change)
 				cancel()
 				// An earlier attempt with an unknown outcome can have removed the node.
-				var rejected *clusterconfig.RejectedError
-				if err == nil || change.Op == clusterconfig.Remove && errors.As(err, &rejected) && rejected.NotFound {
+				if rejected, ok := errors.AsType[*clusterconfig.RejectedError](err); err == nil || change.Op == clusterconfig.Remove && ok && rejected.NotFound {
 					return nil
 				}
 			}

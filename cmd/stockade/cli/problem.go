@@ -153,8 +153,7 @@ func WithMessage(err error, message string) error { return translatedError{err: 
 // that the command generated, or "". The message includes that key if the request may have been applied, because a safe
 // retry needs it.
 func TranslateError(cmd *cobra.Command, generatedKey string, err error) error {
-	var p *admin.Problem
-	isProblem := errors.As(err, &p)
+	p, isProblem := errors.AsType[*admin.Problem](err)
 	if isProblem && p.Status != http.StatusGatewayTimeout && p.Status != http.StatusInternalServerError {
 		generatedKey = ""
 	}

@@ -21,8 +21,7 @@ func FuzzErrorResponse(f *testing.F) {
 		flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 		flags.String("if-match", "", "")
 		flags.Int("max-per-buyer", 0, "")
-		var p *admin.Problem
-		if errors.As(err, &p) && p.Code != "invalid-request" && !strings.HasSuffix(errorTranslator{flags: flags}.formatProblem(p), "(stockade explain "+p.Code+")") {
+		if p, ok := errors.AsType[*admin.Problem](err); ok && p.Code != "invalid-request" && !strings.HasSuffix(errorTranslator{flags: flags}.formatProblem(p), "(stockade explain "+p.Code+")") {
 			t.Errorf("the error message is %q, want it to end with the explain command", errorTranslator{flags: flags}.formatProblem(p))
 		}
 		if !json.Valid(EncodeProblem(translatedError{idempotencyKey: "k", err: err})) || !json.Valid(EncodeProblem(err)) {

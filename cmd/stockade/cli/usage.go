@@ -85,8 +85,8 @@ func flagErrorMessage(c *cobra.Command, err error) string {
 		}
 		return fmt.Sprintf("invalid value %q for --%s: %s", invalid.GetValue(), f.Name, reason)
 	}
-	var unknown *pflag.NotExistError
-	if !errors.As(err, &unknown) {
+	unknown, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
 		return err.Error()
 	}
 	if n := unknown.GetSpecifiedShortnames(); n != "" && n[0] >= '0' && n[0] <= '9' {

@@ -216,8 +216,8 @@ func (n *nodeReport) isStarting() bool { return isStartingError(n.adminPortErr) 
 
 // isStartingError reports whether err is the response of a process that is still starting.
 func isStartingError(err error) bool {
-	var p *admin.Problem
-	return errors.As(err, &p) && p.Code == problems.NotReady
+	p, ok := errors.AsType[*admin.Problem](err)
+	return ok && p.Code == problems.NotReady
 }
 
 // nodesThatCannotReach returns the IDs of the responding nodes that consider the node id to be down. If another node does

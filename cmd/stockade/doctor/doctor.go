@@ -210,8 +210,7 @@ func fetch(ctx context.Context, client *http.Client, base, path string, target a
 		r.Query = map[string]string{"verbose": "1"}
 	}
 	body, err := admin.New(base, client).Do(ctx, r)
-	var p *admin.Problem
-	if errors.As(err, &p) && path == "/readyz" && p.Code == problems.NotReady {
+	if p, ok := errors.AsType[*admin.Problem](err); ok && path == "/readyz" && p.Code == problems.NotReady {
 		body, err = p.RawBody, nil // A "not ready" response also lists the shards.
 	}
 	if err != nil {
@@ -227,11 +226,10 @@ func fetch(ctx context.Context, client *http.Client, base, path string, target a
 
 // simplifyRequestError returns the cause of a failed request without the method and the URL.
 func simplifyRequestError(err error) error {
-	var u *url.Error
-	switch {
-	case errors.Is(err, context.DeadlineExceeded):
+	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("no response within %v", examinationStepTimeout)
-	case errors.As(err, &u):
+	}
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		return u.Err
 	}
 	return err

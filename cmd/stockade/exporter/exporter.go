@@ -127,7 +127,7 @@ func (w *Exporter) Run(ctx context.Context) error {
 }
 
 func (w *Exporter) logFailure(err error, retryIn time.Duration) {
-	if errors.As(err, new(waitError)) {
+	if _, ok := errors.AsType[waitError](err); ok {
 		w.Log.Error("event export is waiting for an operator", "error", err)
 	} else {
 		w.Log.Warn("event export failed; retrying", "error", err, "retry_in", retryIn.String())

@@ -24,7 +24,7 @@ func TestWebhookWaitsWithStateOfAnotherURL(t *testing.T) {
 		t.Helper()
 		_, err := h.Open(t.Context())
 		noError(t, h.Close())
-		switch waits := errors.As(err, new(waitError)); {
+		switch _, waits := errors.AsType[waitError](err); {
 		case waits != want, !waits && err != nil && !errors.Is(err, errDestinationLocked):
 			t.Errorf("%s: Open returned %v, want a wait: %t", situation, err, want)
 		case waits && (!strings.HasSuffix(err.Error(), "--after c1") || strings.Contains(err.Error(), "hunter2")):

@@ -155,8 +155,7 @@ func (c *Contents) readBackupOrSnapshot(path string, listSKUs bool) error {
 
 // recordDamage adds err to c.Damage and returns nil if err reports corrupt data. It returns other errors unchanged.
 func (c *Contents) recordDamage(err error) error {
-	var damage *wal.DamageError
-	if errors.As(err, &damage) {
+	if damage, ok := errors.AsType[*wal.DamageError](err); ok {
 		c.Damage = append(c.Damage, damage.Error())
 		return nil
 	}

@@ -58,13 +58,13 @@ func (b nodeBackups) RestoreProgress() *api.RestoreProgress {
 // toBackupProblem converts a node's backup or restore error to the corresponding API error. It returns nil for nil.
 func toBackupProblem(err error) error {
 	code := problems.BackupOrRestoreIncomplete
-	var halfRestored *backup.IncompleteRestoreError
-	var unavailable *shardrpc.UnavailableError
+	_, isHalfRestored := errors.AsType[*backup.IncompleteRestoreError](err)
+	unavailable, isUnavailable := errors.AsType[*shardrpc.UnavailableError](err)
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &halfRestored):
-	case errors.As(err, &unavailable):
+	case isHalfRestored:
+	case isUnavailable:
 		return &router.Unavailable{Shard: unavailable.Shard, Reason: unavailable.Reason, Since: unavailable.Since}
 	case errors.Is(err, raftfsm.ErrBackupDamaged), errors.Is(err, raftfsm.ErrNotBackup):
 		code = problems.BackupDamaged

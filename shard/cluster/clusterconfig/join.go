@@ -188,8 +188,7 @@ func (m *Manager) retry(ctx context.Context, description string, attempt func() 
 	loggedAt := time.Now()
 	for {
 		err := attempt()
-		var rejection *RejectedError
-		if err == nil || errors.As(err, &rejection) {
+		if _, ok := errors.AsType[*RejectedError](err); err == nil || ok {
 			return err
 		}
 		if time.Since(loggedAt) >= progressLogInterval {

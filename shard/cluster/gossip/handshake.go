@@ -43,7 +43,7 @@ func dialHandshake(ctx context.Context, addr string, req handshakeMessage) (resp
 	deadline, _ := ctx.Deadline()
 	_ = c.SetDeadline(deadline)
 	if resp, err = exchangeHandshake(c, req); err != nil {
-		if op := (*net.OpError)(nil); errors.As(err, &op) {
+		if op, ok := errors.AsType[*net.OpError](err); ok {
 			// Omit the local port, which changes with each attempt, so that a repeated failure has the same text
 			// and is logged only once.
 			op.Source = nil

@@ -56,9 +56,9 @@ func FuzzSnapshotFiles(f *testing.F) {
 		var s *Store
 		var err error
 		fuzzing.CheckAllocationBound(t, meta, snapshotsPerByte, snapshotsBaseBytes, func() { s, err = Open(testConfig(dir)) })
-		var damage *wal.DamageError
+		_, isDamage := errors.AsType[*wal.DamageError](err)
 		switch {
-		case err != nil && !errors.As(err, &damage):
+		case err != nil && !isDamage:
 			t.Fatal(err)
 		case err == nil:
 			checkOpened(t, s, snapshot)

@@ -117,8 +117,7 @@ func TestDamagedSnapshotIsRejected(t *testing.T) {
 			newest := filepath.Join(dir, snapshotsDir, writeSnapshot(t, s, LastEntry{9, 2}))
 			damage(t, newest)
 			_, err := Open(testConfig(dir))
-			var found *wal.DamageError
-			if !errors.As(err, &found) || !strings.HasPrefix(found.Path, newest) {
+			if found, ok := errors.AsType[*wal.DamageError](err); !ok || !strings.HasPrefix(found.Path, newest) {
 				t.Errorf("Open returned %v, want a DamageError for %s", err, newest)
 			}
 		})

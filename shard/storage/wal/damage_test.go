@@ -56,9 +56,9 @@ func TestEveryDamageIsFound(t *testing.T) {
 		damaged[at] ^= 1 << random.IntN(8)
 		check(t, os.WriteFile(path, damaged, 0o600))
 		j, err := wal.Open(testConfig(dir, nil))
-		var damage *wal.DamageError
+		_, isDamage := errors.AsType[*wal.DamageError](err)
 		switch {
-		case errors.As(err, &damage):
+		case isDamage:
 			found++
 		case err != nil:
 			t.Fatal(err)
@@ -249,9 +249,8 @@ func FuzzSegment(f *testing.F) {
 		var j *wal.WAL
 		var err error
 		fuzzing.CheckAllocationBound(t, segment, 8, 8<<20, func() { j, err = wal.Open(testConfig(own, nil)) })
-		var damage *wal.DamageError
 		if err != nil {
-			if !errors.As(err, &damage) {
+			if _, ok := errors.AsType[*wal.DamageError](err); !ok {
 				t.Errorf("Open returned %v, want a DamageError", err)
 			}
 			return

@@ -202,8 +202,8 @@ func saveFromAny(cmd *cobra.Command, client *admin.Client, save saveFunc) (saved
 	var allErrs error
 	for _, node := range client.SplitByURL() {
 		backup, err := save(cmd, node)
-		var nodeErr *downloadError
-		if !errors.As(err, &nodeErr) || cmd.Context().Err() != nil {
+		nodeErr, ok := errors.AsType[*downloadError](err)
+		if !ok || cmd.Context().Err() != nil {
 			return backup, err
 		}
 		err = cli.TranslateError(cmd, "", nodeErr.cause)

@@ -166,8 +166,7 @@ func waitForOperations(cmd *cobra.Command, body []byte, isDone func() bool) erro
 			return context.Cause(cmd.Context())
 		}
 		next, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/operations"})
-		var problem *admin.Problem
-		if errors.As(err, &problem) && problem.Retryable {
+		if problem, ok := errors.AsType[*admin.Problem](err); ok && problem.Retryable {
 			continue
 		}
 		if err != nil {
