@@ -29,6 +29,7 @@ linters:
     - forbidigo      # output that bypasses the logger
     - godox          # comments that mark unfinished work
     - misspell
+    - modernize      # the checks of "go fix"; "go fix -embedlit=false ./..." applies them
     - nakedret
     - nolintlint     # a nolint comment must name its linter and its reason
     - revive
@@ -39,6 +40,8 @@ linters:
   settings:
     misspell:
       ignore-rules: [quantite, inventario, producto, variabel] # French, Spanish and German words in stock files.
+    modernize:
+      disable: [embedlit] # A flattened literal hides which fields belong together.
     depguard:
       rules:
         planners:

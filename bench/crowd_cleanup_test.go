@@ -62,7 +62,7 @@ func TestCleanupRemovesOnlyItsOwnData(t *testing.T) {
 func TestCleanupOutlastsARateLimit(t *testing.T) {
 	f := newFakeCluster(t, "")
 	f.addSKU("run-0")
-	for _, buyer := range strings.Fields("a b c d e f g") {
+	for buyer := range strings.FieldsSeq("a b c d e f g") {
 		f.reserveFor("run-buyer-"+buyer, "run-0")
 	}
 	var batches atomic.Int64

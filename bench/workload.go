@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 )
@@ -178,11 +179,8 @@ func pickCart(r *rand.Rand, m *skuPool) []int {
 	picked := []int{r.IntN(m.skuCount)}
 	for len(picked) < min(m.cartSize, m.skuCount) {
 		next := r.IntN(m.skuCount)
-		for _, p := range picked {
-			if p == next {
-				next = -1
-				break
-			}
+		if slices.Contains(picked, next) {
+			next = -1
 		}
 		if next >= 0 {
 			picked = append(picked, next)

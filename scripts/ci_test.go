@@ -70,7 +70,7 @@ func TestPartsAddUpToTheWholeRun(t *testing.T) {
 	r := newRepositoryWithCI(t)
 	whole, help := r.runCI(".ci/run"), r.runCI(".ci/run --help")
 	targets := []string{"deps"} // Only the whole run installs all tools in advance.
-	for _, name := range strings.Fields(r.mustRun(".ci/run --list")) {
+	for name := range strings.FieldsSeq(r.mustRun(".ci/run --list")) {
 		row := name + ` +passed +\d+m\d\ds +\d+m\d\ds$`
 		part := r.runCI(".ci/run " + name)
 		part.expect(true, row)

@@ -36,8 +36,8 @@ func TestStructSizes(t *testing.T) {
 func hasPointer(typ reflect.Type) bool {
 	switch typ.Kind() {
 	case reflect.Struct:
-		for i := range typ.NumField() {
-			if hasPointer(typ.Field(i).Type) {
+		for field := range typ.Fields() {
+			if hasPointer(field.Type) {
 				return true
 			}
 		}

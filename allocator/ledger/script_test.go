@@ -69,7 +69,7 @@ func runScript(t *testing.T, path string, v format.Version) bool {
 	}
 	sc := &script{t: t, format: v, shards: map[int]*State{}}
 	var fresh []string
-	for _, block := range strings.Split(strings.TrimSpace(string(text)), "\n\n") {
+	for block := range strings.SplitSeq(strings.TrimSpace(string(text)), "\n\n") {
 		input, want, isCommands := strings.Cut(block, "\n----")
 		if !isCommands {
 			fresh = append(fresh, block) // The block is a comment.
@@ -104,11 +104,11 @@ type script struct {
 // run runs the lines of a block and returns their output. Each output line is preceded by a line break.
 func (sc *script) run(input string) string {
 	var out strings.Builder
-	for _, line := range strings.Split(input, "\n") {
+	for line := range strings.SplitSeq(input, "\n") {
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
-		for _, printed := range strings.Split(sc.runLine(line), "\n") {
+		for printed := range strings.SplitSeq(sc.runLine(line), "\n") {
 			if printed != "" {
 				out.WriteString("\n" + printed)
 			}
@@ -166,12 +166,7 @@ func (a *arguments) text(name string) string {
 }
 
 func (a *arguments) flag(name string) bool {
-	for _, w := range a.bare {
-		if w == name {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(a.bare, name)
 }
 
 // lines parses all unused arguments as SKU=quantity.

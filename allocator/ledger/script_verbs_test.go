@@ -227,7 +227,7 @@ func (a *arguments) tokenScope() (scope allocator.TokenScope) {
 	if group, ok := strings.CutPrefix(text, "group:"); ok {
 		return allocator.TokenScope{LimitGroup: allocator.NewLimitGroup(group)}
 	}
-	for _, sku := range strings.Fields(strings.ReplaceAll(text, ",", " ")) {
+	for sku := range strings.FieldsSeq(strings.ReplaceAll(text, ",", " ")) {
 		scope.SKUs = append(scope.SKUs, allocator.SKU(sku))
 	}
 	return scope

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"html/template"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -113,8 +114,8 @@ func (c *canvas) fillArea(class string, xs, from, to []float64) {
 		x, y := c.toPixels(xs[i], to[i])
 		points = append(points, fmt.Sprintf("%.1f,%.1f", x, y))
 	}
-	for i := len(xs) - 1; i >= 0; i-- {
-		x, y := c.toPixels(xs[i], from[i])
+	for i, x := range slices.Backward(xs) {
+		x, y := c.toPixels(x, from[i])
 		points = append(points, fmt.Sprintf("%.1f,%.1f", x, y))
 	}
 	fmt.Fprintf(c, `<polygon class="area %s" points="%s"/>`, class, strings.Join(points, " "))

@@ -11,10 +11,10 @@ import (
 // booleanWords maps the ways in which spreadsheets and people write yes and no to their values.
 var booleanWords = func() map[string]bool {
 	words := make(map[string]bool)
-	for _, word := range strings.Fields("true 1 yes y wahr ja vrai oui verdadero si sí vero waar x on ✓ ✔ ☑") {
+	for word := range strings.FieldsSeq("true 1 yes y wahr ja vrai oui verdadero si sí vero waar x on ✓ ✔ ☑") {
 		words[word] = true
 	}
-	for _, word := range strings.Fields("false 0 no n falsch nein faux non falso onwaar nee off ✗ ✘ ☐") {
+	for word := range strings.FieldsSeq("false 0 no n falsch nein faux non falso onwaar nee off ✗ ✘ ☐") {
 		words[word] = false
 	}
 	return words

@@ -114,16 +114,17 @@ func (p flatPolicy) metadata() string {
 
 // cell is the inverse of flattenPolicy.
 func (p flatPolicy) cell() string {
-	cell := `{"sku":` + p["sku"]
+	var cell strings.Builder
+	cell.WriteString(`{"sku":` + p["sku"])
 	for _, f := range exportedFields {
 		if value := p[f.name]; value != "" {
-			cell += `,"` + f.name + `":` + value
+			cell.WriteString(`,"` + f.name + `":` + value)
 		}
 	}
 	if metadata := p.metadata(); metadata != "" {
-		cell += `,"metadata":` + metadata
+		cell.WriteString(`,"metadata":` + metadata)
 	}
-	return cell + "}"
+	return cell.String() + "}"
 }
 
 // ExportedPolicy describes how a row differs from its cell exported_policy.

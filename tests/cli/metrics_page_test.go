@@ -41,9 +41,7 @@ func TestMetricsPage(t *testing.T) {
 	var rows []string
 	sinks := prometheus.NewRegistry()
 	new(exporter.Exporter).RegisterMetrics(sinks)
-	for name, kind := range gatherMetricTypes(t, sinks) {
-		kinds[name] = kind
-	}
+	maps.Copy(kinds, gatherMetricTypes(t, sinks))
 	for _, d := range append(metricDescriptions(registry), metricDescriptions(sinks)...) {
 		if m := parseDescription(t, d); strings.HasPrefix(m.name, "stockade_") {
 			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n", m.name, m.metricType(kinds), strings.Join(m.labels, ", "), m.help))

@@ -263,8 +263,8 @@ func expandGoPlaceholders(v reflect.Value) {
 	case reflect.Pointer:
 		expandGoPlaceholders(v.Elem())
 	case reflect.Struct:
-		for i := range v.NumField() {
-			expandGoPlaceholders(v.Field(i))
+		for _, field := range v.Fields() {
+			expandGoPlaceholders(field)
 		}
 	case reflect.Slice:
 		for i := range v.Len() {

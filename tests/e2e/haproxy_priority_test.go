@@ -48,7 +48,7 @@ func TestHAProxyServesConfirmationsFirst(t *testing.T) {
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, front, path, "", nil)
 	}
 	release <- struct{}{}
-	for _, want := range strings.Fields(actions + " " + reservations + " " + reads) {
+	for want := range strings.FieldsSeq(actions + " " + reservations + " " + reads) {
 		await.Until(t, "a router receives a request", func() bool { return len(served) > 0 })
 		if got := <-served; got != want {
 			t.Errorf("a router received %s, want %s", got, want)

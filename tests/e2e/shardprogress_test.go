@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"testing"
@@ -69,9 +70,7 @@ func (s *shardProgressTracker) record(view *api.Cluster) (applied map[int]uint64
 // count that was seen earlier, because a restarted leader first replays old commands.
 func (s *shardProgressTracker) checkProgress(nodes []*proctest.Process) error {
 	known := map[int]uint64{}
-	for shard, n := range s.maxApplied {
-		known[shard] = n
-	}
+	maps.Copy(known, s.maxApplied)
 	applied, err := s.readApplied(nodes)
 	if err != nil || len(s.maxApplied) == 0 {
 		return errors.Join(err, fmt.Errorf("%d shards are known", len(s.maxApplied)))

@@ -49,7 +49,7 @@ func (h *Webhook) readSigningKeys() (keys [][]byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, secret := range strings.Fields(string(text[:min(len(text), maxSecretsFileBytes)])) {
+	for secret := range strings.FieldsSeq(string(text[:min(len(text), maxSecretsFileBytes)])) {
 		key, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(secret, webhookSecretPrefix))
 		if err != nil || len(key) < 24 {
 			return nil, fmt.Errorf("%s: invalid webhook secret: expected %q followed by at least 24 base64-encoded bytes", h.SecretsFile, webhookSecretPrefix)

@@ -60,12 +60,13 @@ func (p *page) addTable(headings []string, rows [][]string) {
 }
 
 func tableRow(cells []string) string {
-	row := "|"
+	var row strings.Builder
+	row.WriteString("|")
 	for _, cell := range cells {
 		oneLine := strings.Join(strings.Fields(cell), " ")
-		row += " " + strings.ReplaceAll(oneLine, "|", `\|`) + " |"
+		row.WriteString(" " + strings.ReplaceAll(oneLine, "|", `\|`) + " |")
 	}
-	return row
+	return row.String()
 }
 
 func (p *page) String() string { return strings.Join(p.blocks, "\n\n") + "\n" }

@@ -51,7 +51,7 @@ func TestFindPoorLinks(t *testing.T) {
 	// Outages are retained for longer than packet counts, so only the path to a is still measured for the stopped d.
 	stoppedPeer := paths{"a-b": flappingPath, "a-c": flappingPath, "a-d": {Outages: 2}, "b-d": {}, "c-d": {}}
 	twoOfFive := paths{}
-	for _, key := range strings.Fields("a-b a-c a-d a-e b-c b-d b-e") {
+	for key := range strings.FieldsSeq("a-b a-c a-d a-e b-c b-d b-e") {
 		twoOfFive[key] = lossyPath
 	}
 	for name, c := range map[string]struct {

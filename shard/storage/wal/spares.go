@@ -110,8 +110,8 @@ func (w *writer) recycleSegments(free []*segment) {
 // be durable.
 func (w *writer) adoptSpares() error {
 	wal := w.wal
-	for i := len(w.spare) - 1; i >= 0; i-- {
-		s := w.spare[i]
+	for i, s := range slices.Backward(w.spare) {
+
 		size, err := s.Size()
 		if err != nil {
 			return err

@@ -189,7 +189,7 @@ func (t *topView) drawStock(line func(string, ...any), m *api.Moment) {
 		units       int64
 		color, fill string
 	}{{s.Committed, "32m", "█"}, {s.Reserved, "33m", "▓"}, {s.Available + s.InTransit, "34m", "░"}}
-	var bar string
+	var bar strings.Builder
 	var at int    // The column at which the next part starts.
 	var sum int64 // The units of the parts so far.
 	for _, p := range parts {
@@ -198,10 +198,10 @@ func (t *topView) drawStock(line func(string, ...any), m *api.Moment) {
 		if s.OnHand > 0 { // With a shortfall or backorders, the parts exceed the stock on hand.
 			end = int(min(sum, s.OnHand) * topWidth / s.OnHand)
 		}
-		bar += t.escapeSequence(p.color) + strings.Repeat(p.fill, end-at) + t.escapeSequence("0m")
+		bar.WriteString(t.escapeSequence(p.color) + strings.Repeat(p.fill, end-at) + t.escapeSequence("0m"))
 		at = end
 	}
-	line("%s", styledText(bar))
+	line("%s", styledText(bar.String()))
 	line("%s available of %s on hand   %s reserved   %s committed",
 		t.bold(wording.Thousands(s.Available)), wording.Thousands(s.OnHand),
 		wording.Thousands(s.Reserved), wording.Thousands(s.Committed))
@@ -263,13 +263,14 @@ func formatSparkline(values []float64) string {
 		highest = max(highest, v)
 	}
 	steps := []rune(blocks)
-	text := strings.Repeat(" ", max(0, topChartSeconds-len(values)))
+	var text strings.Builder
+	text.WriteString(strings.Repeat(" ", max(0, topChartSeconds-len(values))))
 	for _, v := range values {
 		if v == 0 {
-			text += " "
+			text.WriteString(" ")
 			continue
 		}
-		text += string(steps[int(v/highest*float64(len(steps)-1))])
+		text.WriteString(string(steps[int(v/highest*float64(len(steps)-1))]))
 	}
-	return text
+	return text.String()
 }
