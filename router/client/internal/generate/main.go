@@ -19,6 +19,7 @@ var syntaxByGeneratedFile = map[string]typeSyntax{
 	"typescript/stockade.cjs":   {}, // JavaScript has no types.
 	"typescript/stockade.d.cts": typeScriptSyntax,
 	"python/stockade/api.py":    pythonSyntax,
+	"python/stockade/models.py": pythonSyntax,
 	"php/src/Stockade.php":      phpDocSyntax,
 }
 
