@@ -53,6 +53,34 @@ func TestLateRequestsFreeTheirSlots(t *testing.T) {
 	})
 }
 
+// TestConfirmationPassesSlowBatch sends one confirmation while a larger batch waits for a slow shard.
+func TestConfirmationPassesSlowBatch(t *testing.T) {
+	const latency, slowCalls = 10 * time.Millisecond, 20
+	f := &fakeNodes{latency: latency, reply: func(q *fakeRequest) fakeReply {
+		if slices.Contains(q.keys, "slow") {
+			time.Sleep(time.Second)
+		}
+		return replyReserved(q)
+	}}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		var others sync.WaitGroup
+		defer others.Wait()
+		// The first calls occupy the slots, so that the slow ones form one batch.
+		for _, id := range slices.Concat(slices.Repeat([]string{"first"}, batchSlots), slices.Repeat([]string{"slow"}, slowCalls)) {
+			others.Go(func() { _, _ = c.Confirm(t.Context(), id) })
+			synctest.Wait()
+		}
+		time.Sleep(2 * latency)
+		if batches := f.batches(); len(batches) != 1 || len(batches[0].keys) != slowCalls {
+			t.Fatalf("got %d batches, want one with all %d slow calls", len(batches), slowCalls)
+		}
+		began := time.Now()
+		if _, err := c.Confirm(t.Context(), "fast"); err != nil || time.Since(began) != latency {
+			t.Errorf("Confirm returned %v after %v, want success after %v", err, time.Since(began), latency)
+		}
+	})
+}
+
 // TestUnbatchedCallsInFlight counts the requests of a burst that no batch can carry. Large calls take turns, because
 // they are expensive for a node. Calls that wait for units take turns only to connect, and the others
 // meanwhile try without a wait.

@@ -49,6 +49,7 @@ func (s *Stock) RecordMovements(ctx context.Context, movements []api.Movement) [
 		return results
 	}
 	k := s.c.newCall(ctx, classAction, op, "")
+	defer k.recycle()
 	err := k.runWithRetries(batch.attempt)
 	for _, m := range batch.pending {
 		m.fail(k, errors.Unwrap(err))
