@@ -53,32 +53,62 @@ func TestLateRequestsFreeTheirSlots(t *testing.T) {
 	})
 }
 
-// TestConfirmationPassesSlowBatch sends one confirmation while a larger batch waits for a slow shard.
-func TestConfirmationPassesSlowBatch(t *testing.T) {
-	const latency, slowCalls = 10 * time.Millisecond, 20
-	f := &fakeNodes{latency: latency, reply: func(q *fakeRequest) fakeReply {
-		if slices.Contains(q.keys, "slow") {
-			time.Sleep(time.Second)
-		}
-		return replyReserved(q)
-	}}
-	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-		var others sync.WaitGroup
-		defer others.Wait()
-		// The first calls occupy the slots, so that the slow ones form one batch.
-		for _, id := range slices.Concat(slices.Repeat([]string{"first"}, batchSlots), slices.Repeat([]string{"slow"}, slowCalls)) {
-			others.Go(func() { _, _ = c.Confirm(t.Context(), id) })
-			synctest.Wait()
-		}
-		time.Sleep(2 * latency)
-		if batches := f.batches(); len(batches) != 1 || len(batches[0].keys) != slowCalls {
-			t.Fatalf("got %d batches, want one with all %d slow calls", len(batches), slowCalls)
-		}
-		began := time.Now()
-		if _, err := c.Confirm(t.Context(), "fast"); err != nil || time.Since(began) != latency {
-			t.Errorf("Confirm returned %v after %v, want success after %v", err, time.Since(began), latency)
-		}
-	})
+// TestCallsBesideSlowBatch makes calls while one batch waits for a slow shard. Only reservations beside a crowd's batch may
+// wait for more calls, and only until that batch gives up its slot.
+func TestCallsBesideSlowBatch(t *testing.T) {
+	const latency, crowd = 10 * time.Millisecond, minCrowdBatchCalls
+	confirm := func(ctx context.Context, c *Client, id string) error {
+		_, err := c.Confirm(ctx, id)
+		return err
+	}
+	reserve := func(ctx context.Context, c *Client, key string) error {
+		_, err := c.Reserve(ctx, key, reserveOneUnit)
+		return err
+	}
+	for _, row := range []struct {
+		name                 string
+		call                 func(context.Context, *Client, string) error
+		slowCalls, fastCalls int
+		want                 time.Duration
+	}{
+		{"a confirmation beside a full batch", confirm, maxBatchCalls, 1, latency},
+		{"a reservation beside a small batch", reserve, crowd - 1, 1, latency},
+		{"as many reservations as the crowd's batch", reserve, crowd, crowd, latency},
+		{"fewer reservations than the crowd's batch", reserve, crowd, crowd - 1, lateResponseDelay},
+	} {
+		f := &fakeNodes{latency: latency, reply: func(q *fakeRequest) fakeReply {
+			if slices.Contains(q.keys, "slow") {
+				time.Sleep(time.Second)
+			}
+			return replyReserved(q)
+		}}
+		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+			var slow, fast sync.WaitGroup
+			defer slow.Wait()
+			start := func(group *sync.WaitGroup, calls int, name string) {
+				for range calls {
+					group.Go(func() {
+						if err := row.call(t.Context(), c, name); err != nil {
+							t.Errorf("%s: the call %q returned %v, want success", row.name, name, err)
+						}
+					})
+					synctest.Wait()
+				}
+			}
+			start(&slow, batchSlots, "first") // These calls occupy the slots, so that the slow ones form one batch.
+			start(&slow, row.slowCalls, "slow")
+			time.Sleep(2 * latency)
+			if batches := f.batches(); len(batches) != 1 || len(batches[0].keys) != row.slowCalls {
+				t.Fatalf("%s: got %d batches, want one with all slow calls", row.name, len(batches))
+			}
+			began := time.Now()
+			start(&fast, row.fastCalls, "fast")
+			fast.Wait()
+			if took := time.Since(began); took != row.want {
+				t.Errorf("%s: the calls took %v, want %v", row.name, took, row.want)
+			}
+		})
+	}
 }
 
 // TestUnbatchedCallsInFlight counts the requests of a burst that no batch can carry. Large calls take turns, because

@@ -17,6 +17,8 @@ const (
 	// maxCrowdCallsInFlight keeps the backlog of a crowd in the client, where it costs the cluster nothing. If that many
 	// calls of a lane wait for a slow shard, its calls for other shards wait too.
 	maxCrowdCallsInFlight = batchSlots * maxBatchCalls
+	// minCrowdBatchCalls is the size from which a batch shows a crowd. Below it, a short wait matters more than CPU time.
+	minCrowdBatchCalls = 32
 
 	// maxRequestsInFlight lets a burst of about 140,000 calls finish within the default timeout at a round trip of 10 ms.
 	maxRequestsInFlight      = 160
@@ -41,6 +43,7 @@ type laneLimits struct {
 
 	vacatesOnConnection bool // A request needs its slot only until it has a connection.
 	ordersByCallStart   bool // A call does not lose its position by making an attempt in another lane.
+	keepsBatchesLarge   bool // In a crowd, calls may wait although a slot is free. See lane.canSend.
 }
 
 // lanes has a lane for each kind of request, so that one kind never waits for another.
@@ -54,8 +57,10 @@ type lanes struct {
 }
 
 func newLanes(c *Client) lanes {
-	batches := func(route *batchRoute, maxCalls int) *lane {
-		limits := laneLimits{slots: batchSlots, slotTime: lateResponseDelay, maxRequests: maxBatchesInFlight, maxCalls: maxCalls}
+	limitsOfBatches := laneLimits{slots: batchSlots, slotTime: lateResponseDelay, maxRequests: maxBatchesInFlight, maxCalls: unlimited}
+	crowdBatches := func(route *batchRoute) *lane {
+		limits := limitsOfBatches
+		limits.maxCalls, limits.keepsBatchesLarge = maxCrowdCallsInFlight, true
 		return &lane{client: c, route: route, limits: limits}
 	}
 	singles := func(maxRequests int) *lane {
@@ -71,11 +76,11 @@ func newLanes(c *Client) lanes {
 	}
 	waits.limits.ordersByCallStart = true
 	return lanes{
-		reserveBatches:    batches(reserveBatchRoute, maxCrowdCallsInFlight),
-		actionBatches:     batches(actionsBatchRoute, unlimited),
-		turnBatches:       batches(turnsBatchRoute, maxCrowdCallsInFlight),
-		tokenBatches:      batches(tokensBatchRoute, maxCrowdCallsInFlight),
-		groupTokenBatches: batches(tokensBatchRoute, maxCrowdCallsInFlight),
+		reserveBatches:    crowdBatches(reserveBatchRoute),
+		actionBatches:     &lane{client: c, route: actionsBatchRoute, limits: limitsOfBatches},
+		turnBatches:       crowdBatches(turnsBatchRoute),
+		tokenBatches:      crowdBatches(tokensBatchRoute),
+		groupTokenBatches: crowdBatches(tokensBatchRoute),
 		reads:             singles(maxRequestsInFlight),
 		demand:            singles(maxRequestsInFlight),
 		largeDemand:       singles(maxLargeRequestsInFlight),

@@ -6,7 +6,7 @@ import (
 )
 
 // This file lets later calls reuse the memory of earlier ones. Each garbage collection scans the stacks of all waiting
-// callers, so allocations cost a crowd more CPU time than JSON does.
+// callers, so allocations are expensive in a crowd.
 //
 // The bodies of requests are not reused, because net/http can still read one after it has returned the response.
 
