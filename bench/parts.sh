@@ -10,8 +10,8 @@ shopt -s nullglob
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 
 published_parts=(clients tail sustained patterns overload failover growth cpu memory chain aged)
-other_parts=(crowds shards builds sales long)
-parts_without_cases=(failover memory chain aged builds)
+other_parts=(tls crowds shards builds sales long members snapshots reports)
+parts_without_cases=(failover memory chain aged tls builds members)
 
 # A setting that is meant for the compiler must not reach the measured servers.
 unset GOGC GOMEMLIMIT
@@ -22,6 +22,12 @@ run_test() {
   shift 2
   [ $# = 0 ] || bench/peers/install.sh "$@" || return
   "${GO:-go}" -C bench/peers test -vet=off -timeout 3h -count 1 -v -run "^$test\$/^$name\$$cases" .
+}
+
+# run_e2e_test TEST PART runs a test in tests/e2e. The cases of the part are its subtests.
+run_e2e_test() {
+  local test=$1 cases=${2#"${2%%/*}"}
+  "${GO:-go}" test -vet=off -timeout 24h -count 1 -v -run "^$test\$$cases" ./tests/e2e
 }
 
 # list_client_libraries PART prints the Redis libraries that the selected languages need.
@@ -46,8 +52,12 @@ run_part() {
     patterns) run_test TestParts "$1" redis postgresql ;;
     crowds) run_test TestParts "$1" haproxy ;;
     overload | cpu | memory | chain) run_test TestParts "$1" ;;
+    tls) PEERS_SECONDS=${PEERS_SECONDS:-1} run_test TestParts "$1" ;;
     growth | shards | builds | sales | long) run_test TestSimulatedMachines "$1" ;;
-    failover) make --no-print-directory failover KILLS="${KILLS:-5}" ;;
+    failover) run_e2e_test TestFailover "$1" ;;
+    members) run_e2e_test TestMembersUnderLoad "$1" ;;
+    snapshots) run_e2e_test TestAgedBenchmark "$1" ;;
+    reports) run_e2e_test TestAgedReports "$1" ;;
     aged) make --no-print-directory aged ;;
   esac
 }

@@ -44,6 +44,7 @@ func TestParts(t *testing.T) {
 	b.subtest("sustained", (*benchmark).measureSustained)
 	b.subtest("patterns", (*benchmark).comparePatterns)
 	b.subtest("overload", func(b *benchmark) { b.measureOverload(publishedDropCases) })
+	b.subtest("tls", (*benchmark).compareTLS)
 	b.subtest("crowds", func(b *benchmark) { b.measureOverload(otherDropCases) })
 	b.subtest("cpu", (*benchmark).measureRouterCPUTime)
 	b.subtest("memory", (*benchmark).measureMemory)

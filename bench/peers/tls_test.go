@@ -5,17 +5,15 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"testing"
 	"time"
 )
 
 // hotUnits is more stock than any benchmark reserves.
 const hotUnits = 1_000_000_000
 
-// TestTLS compares every build with and without TLS, for use while tuning. It uses the same clusters for all rounds. If
+// compareTLS compares every build with and without TLS, for use while tuning. It uses the same clusters for all rounds. If
 // PEERS_PROFILE names a directory, it also writes CPU profiles there.
-func TestTLS(t *testing.T) {
-	b := newBenchmark(t)
+func (b *benchmark) compareTLS() {
 	clusters := b.clusterPairs()
 	systems := clusters.systems()
 	stop := b.startAll(systems...)
@@ -28,7 +26,6 @@ func TestTLS(t *testing.T) {
 			b.recordThroughputs(n, systems, results)
 		}
 	}
-	b.printResults()
 	if dir := os.Getenv("PEERS_PROFILE"); dir != "" {
 		b.must(os.MkdirAll(dir, 0o755))
 		for _, transportKind := range transports {

@@ -12,7 +12,7 @@ import (
 // TestAgedBenchmark measures what a full cluster's snapshots cost. The parts share one cluster, and those that add the
 // most orders come last. They observe snapshots on disk, so they measure every release in the same way.
 func TestAgedBenchmark(t *testing.T) {
-	orders := int(numberFromEnvOrSkip(t, "AGED_ORDERS", "bench-aged"))
+	orders := int(numberFromEnvOrSkip(t, "AGED_ORDERS", "bench PART=snapshots"))
 	cfg := agedConfigFromEnv(t, orders, 1000)
 	cfg.newOrders = 5_000_000 // Two parts sell at full speed until a snapshot is due.
 	cfg.waitTimeout = time.Hour

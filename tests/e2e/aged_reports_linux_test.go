@@ -24,7 +24,7 @@ const longestReport = 60*24*time.Hour - time.Hour
 // TestAgedReports measures what reports and order lists cost in a full cluster, and checks that they are complete. Only
 // the last step sells, so the others see exactly the generated orders.
 func TestAgedReports(t *testing.T) {
-	cfg := agedConfigFromEnv(t, int(numberFromEnvOrSkip(t, "AGED_ORDERS", "bench-reports")), 0)
+	cfg := agedConfigFromEnv(t, int(numberFromEnvOrSkip(t, "AGED_ORDERS", "bench PART=reports")), 0)
 	cfg.withHistory = true
 	cfg.newOrders = 5_000_000 // The last step sells at full speed.
 	c := startAgedCluster(t, cfg)

@@ -32,7 +32,7 @@ const (
 // of the other shards meanwhile, and the latencies while a node is down. It asserts only that each request reserves
 // exactly one unit, because the times are meaningful only on an idle machine.
 func TestFailover(t *testing.T) {
-	kills := int(numberFromEnvOrSkip(t, failoverKillsEnv, "failover"))
+	kills := int(numberFromEnvOrSkip(t, failoverKillsEnv, "bench PART=failover"))
 	nodes, targets := failoverCluster(t)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/failover", "", map[string]any{"on_hand": 100_000_000})
 	l := newOpenLoop(t, nodes, targets)

@@ -26,7 +26,7 @@ const membersLiveEnv = "MEMBERS_LIVE"
 // test reports the duration of each change and its effect on clients. These times are meaningful only on an idle
 // machine.
 func TestMembersUnderLoad(t *testing.T) {
-	live := int(numberFromEnvOrSkip(t, membersLiveEnv, "members"))
+	live := int(numberFromEnvOrSkip(t, membersLiveEnv, "bench PART=members"))
 	dir, network := t.TempDir(), clitest.RandomLoopbackPrefix()
 	var all []*proctest.Process
 	for _, n := range []string{"1", "2", "3", "4", "5"} {
