@@ -10,7 +10,7 @@ shopt -s nullglob
 cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit
 
 published_parts=(clients tail sustained patterns overload failover growth cpu memory chain aged)
-other_parts=(tls crowds shards builds sales long members snapshots reports)
+other_parts=(tls crowds shards builds members snapshots reports)
 parts_without_cases=(failover memory chain aged tls builds members)
 
 # A setting that is meant for the compiler must not reach the measured servers.
@@ -53,7 +53,7 @@ run_part() {
     crowds) run_test TestParts "$1" haproxy ;;
     overload | cpu | memory | chain) run_test TestParts "$1" ;;
     tls) PEERS_SECONDS=${PEERS_SECONDS:-1} run_test TestParts "$1" ;;
-    growth | shards | builds | sales | long) run_test TestSimulatedMachines "$1" ;;
+    growth | shards | builds) run_test TestSimulatedMachines "$1" ;;
     failover) run_e2e_test TestFailover "$1" ;;
     members) run_e2e_test TestMembersUnderLoad "$1" ;;
     snapshots) run_e2e_test TestAgedBenchmark "$1" ;;

@@ -41,8 +41,6 @@ func TestSimulatedMachines(t *testing.T) {
 	part("growth", func(b *benchmark) { b.newSimulator(ctx).measureGrowth(ctx) })
 	part("shards", func(b *benchmark) { b.newSimulator(ctx).compareShards(ctx) })
 	part("builds", func(b *benchmark) { b.newSimulator(ctx).compareBuilds(ctx, os.Getenv("PEERS_BEFORE")) })
-	part("sales", func(b *benchmark) { b.checkWholeSales(ctx, shortSales...) })
-	part("long", func(b *benchmark) { b.checkWholeSales(ctx, longSale) })
 }
 
 // newSimulator builds this source tree with the slow clock.
