@@ -98,7 +98,7 @@ func TestStreamsEndWhenTokenIsRevoked(t *testing.T) {
 		if isForDataPort(r) {
 			handler = h.data
 		}
-		serveInCurrentMode(handler, revoke, r) // This returns when the stream ends.
+		serveInCurrentMode(t, handler, revoke, r) // This returns when the stream ends.
 		if revoke.flushes != 1 {
 			t.Errorf("%s sent %d parts, want 1", path, revoke.flushes)
 		}

@@ -95,7 +95,7 @@ func TestBodyBudgetCoversBatchesOnLoops(t *testing.T) {
 	other.Resize(8 << 20) // It now fills the budget for medium requests.
 	batch := padded(batchOfOne, maxUnclaimedLoopBodyBytes+1)
 	h.do("POST", "/v1/reservations/batch", batch).wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
-	if useEventLoops {
+	if usesEventLoops(t) {
 		h.do("POST", "/v1/reservations/batch", padded(batchOfOne, maxUnclaimedLoopBodyBytes)).wantStatus(http.StatusOK)
 	}
 

@@ -7,13 +7,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"io"
 	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,7 +25,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
-	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/access"
@@ -65,33 +62,6 @@ type harness struct {
 // lastTimeout returns the time that the last handler had until its deadline, or 0.
 func (h *harness) lastTimeout() time.Duration {
 	return time.Duration(h.lastTimeoutNanos.Load())
-}
-
-// useEventLoops makes the harness serve requests through ServeAsync, as event loops do.
-var useEventLoops bool
-
-// TestMain runs all tests with event loops. The slow suite then repeats them with net/http alone. Benchmarks and
-// fuzzing run only with net/http.
-func TestMain(m *testing.M) {
-	flag.Parse()
-	if flag.Lookup("test.bench").Value.String() != "" || flag.Lookup("test.fuzz").Value.String() != "" {
-		os.Exit(m.Run())
-	}
-	useEventLoops = true
-	code := m.Run()
-	if code == 0 && suite.Includes(suite.Slow) {
-		useEventLoops = false
-		code = m.Run()
-	}
-	os.Exit(code)
-}
-
-// serveInCurrentMode serves a request through ServeAsync or ServeHTTP, depending on useEventLoops. The admin port has
-// no event loops.
-func serveInCurrentMode(h http.Handler, w http.ResponseWriter, r *http.Request) {
-	if port, ok := h.(*portHandler); !ok || port.isAdminPort || !useEventLoops || !serveOnLoop(port, w, r) {
-		h.ServeHTTP(w, r)
-	}
 }
 
 // serveOnLoop serves a request as an event loop does. It returns false if a loop would leave it to net/http.
@@ -360,7 +330,7 @@ func (h *harness) sendTo(isDataPort bool, r *http.Request) *testResponse {
 	if strings.HasPrefix(r.URL.Path, "/debug/pprof/") {
 		leave() // A profile runs until its client disconnects.
 	}
-	serveInCurrentMode(handler, &disconnectingRecorder{rec, leave}, r.WithContext(ctx))
+	serveInCurrentMode(h.t, handler, &disconnectingRecorder{rec, leave}, r.WithContext(ctx))
 	a := &testResponse{Response: rec.Result(), t: h.t, body: rec.Body.Bytes()}
 	checkAgainstOpenAPI(h.t, r, a)
 	checkSummaries(h.t, handler == h.data, a)

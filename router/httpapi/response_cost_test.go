@@ -91,7 +91,7 @@ func TestResponseClaimsMemoryUntilWritten(t *testing.T) {
 				written, claimed = int64(size), claimedBytes(b)
 			}
 		}}
-		serveInCurrentMode(h.data, w, r.WithContext(ctx))
+		serveInCurrentMode(t, h.data, w, r.WithContext(ctx))
 		disconnect()
 		if written <= maxUnclaimedPartBytes || claimed < written || claimed > 2*written {
 			t.Errorf("%s: %d bytes were claimed while %d were written, want up to twice as many", r.URL, claimed, written)

@@ -81,7 +81,7 @@ func TestBrokenBody(t *testing.T) {
 func TestOverRealConnections(t *testing.T) {
 	h := newHarness(t)
 	server := httptest.NewUnstartedServer(h.data)
-	if useEventLoops {
+	if usesEventLoops(t) {
 		loops := eventloop.New(&http.Server{Handler: h.data}, eventloop.Config{MaxConns: 100})
 		defer loops.Close()
 		go loops.Serve(server.Listener) //nolint:errcheck // it ends with the test
