@@ -172,17 +172,26 @@ func respondWithKeysAsIDs(w http.ResponseWriter, r *http.Request) []string {
 		fmt.Fprintf(w, reservation, key)
 		return []string{key}
 	}
+	keys := readBatchKeys(r)
+	var results []string
+	for _, key := range keys {
+		results = append(results, fmt.Sprintf(`{"status":201,"reservation":`+reservation+`}`, key))
+	}
+	fmt.Fprintf(w, `{"results":[%s]}`, strings.Join(results, ","))
+	return keys
+}
+
+// readBatchKeys returns the idempotency keys in a batch of reservations.
+func readBatchKeys(r *http.Request) []string {
 	var batch struct {
 		Reservations []struct {
 			Key string `json:"idempotency_key"`
 		} `json:"reservations"`
 	}
 	_ = json.NewDecoder(r.Body).Decode(&batch) // A malformed batch has no keys, which fails the test.
-	var keys, results []string
+	var keys []string
 	for _, item := range batch.Reservations {
 		keys = append(keys, item.Key)
-		results = append(results, fmt.Sprintf(`{"status":201,"reservation":`+reservation+`}`, item.Key))
 	}
-	fmt.Fprintf(w, `{"results":[%s]}`, strings.Join(results, ","))
 	return keys
 }

@@ -135,3 +135,79 @@ assert connect.call_count == 20, f"the stream tried {connect.call_count} connect
 `
 	runPython(t, script, http.NotFound)
 }
+
+// TestPythonCanBeTraced patches http.client in the way that tracing libraries do, after the client has been imported.
+func TestPythonCanBeTraced(t *testing.T) {
+	t.Parallel()
+	const script = `
+import asyncio, contextvars, os, stockade
+from http.client import HTTPConnection
+trace = contextvars.ContextVar("trace")
+spans = []
+putrequest, getresponse = HTTPConnection.putrequest, HTTPConnection.getresponse
+def start_span(connection, *arguments, **options):
+    putrequest(connection, *arguments, **options)
+    connection.putheader("Traceparent", trace.get())
+def end_span(connection):
+    response = getresponse(connection)
+    spans.append((response.status, response.reason, dict(response.getheaders())["Traceparent"]))
+    return response
+HTTPConnection.putrequest, HTTPConnection.getresponse = start_span, end_span
+
+trace.set("thread")
+stockade.Stockade(os.environ["NODE"], timeout=60).cancel("r-1")
+trace.set("task")
+asyncio.run(stockade.AsyncStockade(os.environ["NODE"], timeout=60).cancel("r-1"))
+assert set(spans) == {(200, "OK", "thread"), (200, "OK", "task")}, spans
+`
+	runPython(t, script, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Traceparent", r.Header.Get("Traceparent"))
+		acceptCancel(w, r)
+	})
+}
+
+// TestPythonAvoidsSlowImports checks that neither the import of the client nor a failover loads a slow module.
+func TestPythonAvoidsSlowImports(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	const script = `
+import os, sys
+preloaded = set(sys.modules)
+import stockade
+stockade.Stockade(os.environ["SILENT_NODE"], os.environ["NODE"], ca=os.environ["CA"], timeout=60).cancel("r-1")
+loaded = {"asyncio", "concurrent.futures", "hmac", "logging"} & (set(sys.modules) - preloaded)
+assert not loaded, f"the client has imported {loaded}"
+`
+	network := newClientNetwork(t, "https")
+	env := []string{"NODE=" + network.serve(acceptCancel), "SILENT_NODE=" + network.serveSilently(), "CA=" + network.ca}
+	f := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: env}
+	f.Run("python3 -B -", []byte(script))
+}
+
+// TestPythonKeysAreUnique copies a process that has unused random values, by a fork and as a snapshot would.
+func TestPythonKeysAreUnique(t *testing.T) {
+	t.Parallel()
+	const script = `
+import os, time, uuid
+from stockade import keys, new_key
+now_ms = 0x0123456789AB
+time.time_ns = lambda: now_ms * 1_000_000
+
+generated = [new_key() for _ in range(1000)]
+assert len(set(generated)) == len(generated), "a key was repeated"
+for key in generated:
+    parsed = uuid.UUID(key)
+    assert (str(parsed), parsed.version, parsed.int >> 80) == (key, 7, now_ms), f"{key} is not a UUIDv7 of this time"
+
+unused = set(keys.unused_suffixes(os.getpid(), now_ms // keys.MAX_BUFFER_AGE_MS))
+assert unused, "the test needs unused values"
+def repeats_value():
+    return new_key().endswith(tuple(unused))
+if os.fork() == 0:
+    os._exit(repeats_value())
+assert os.wait()[1] == 0, "a forked child used a value of its parent"
+now_ms += keys.MAX_BUFFER_AGE_MS
+assert not repeats_value(), "a restored process used a value of its snapshot"
+`
+	runPython(t, script, http.NotFound)
+}

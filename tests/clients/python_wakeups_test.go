@@ -5,53 +5,113 @@ import (
 	"testing"
 )
 
-// TestPythonWakesEveryCaller finishes a batch in which many callers do not wait, because they are tasks or have been
-// interrupted. The other threads must not depend on those callers, or on their own periodic check.
+// pythonWakeupsPrelude stops the timers and the periodic check of waiting threads, which would hide a lost wake-up. The
+// function start_waiting returns a thread that sleeps until its attempt has finished.
+const pythonWakeupsPrelude = `
+import faulthandler, math, threading, stockade
+from stockade import wakeups
+from stockade.attempt import Attempt
+from stockade.lane import Capacity, Lane
+from stockade.protocol import Request, Route
+from stockade.wakeups import MIN_PACE, Sleeper
+faulthandler.dump_traceback_later(60, exit=True)
+
+stockade.attempt.CHECK_INTERVAL = wakeups.MAX_DRAIN_WAIT = 3600
+stockade.timers.start_job = lambda job: True
+chain = wakeups.wake_chain.get()
+
+asleep = threading.Semaphore(0)
+sleep = Sleeper.sleep
+def signal_and_sleep(sleeper, timeout):
+    asleep.release()
+    if threading.current_thread().name == "interrupted":
+        raise SystemExit
+    sleep(sleeper, timeout)
+Sleeper.sleep = signal_and_sleep
+
+def new_attempt():
+    return Attempt(Request(Route("POST", "/", "action"), "/", {}, None, 0), None, math.inf, 0, False)
+
+def start_waiting(attempt, name="caller"):
+    thread = threading.Thread(target=attempt.wait, name=name, daemon=True)
+    thread.start()
+    asleep.acquire()
+    return thread
+
+def stall_chain(length):
+    """Adds sleepers that have no thread, and so do not continue the chain."""
+    sleepers = [Sleeper() for _ in range(length)]
+    chain.extend(sleepers)
+    return sleepers
+
+def count_woken(sleepers):
+    return sum(not sleeper._wakeup.locked() for sleeper in sleepers)
+`
+
+var pythonWakeupScripts = map[string]string{
+	"callers that do not wait do not break the chain": `
+attempts = [new_attempt() for _ in range(60)]
+for attempt in attempts[0::3]:
+    start_waiting(attempt, "interrupted").join()
+threads = [start_waiting(attempt) for attempt in attempts[1::3]]
+Attempt.finish_all(attempts)
+for thread in threads:
+    thread.join()
+for attempt in attempts[2::3]:
+    attempt.wait()`,
+
+	"batches share one chain, and a slow chain gets help": `
+sleepers = stall_chain(MIN_PACE) + stall_chain(2 * MIN_PACE)
+for want in 1, MIN_PACE, 2 * MIN_PACE, 3 * MIN_PACE:
+    assert count_woken(sleepers) == want, f"{count_woken(sleepers)} threads were woken, want {want}"
+    due = chain._timers._due
+    assert list(due) == [chain._check_pace] * (want < len(sleepers)), f"the timers after {want} threads are {due}"
+    due.clear()
+    chain._check_pace()`,
+
+	"a thread notices its result despite a stalled chain": `
+stockade.attempt.CHECK_INTERVAL = 0.001
+stall_chain(3)
+attempt = new_attempt()
+thread = start_waiting(attempt)
+Attempt.finish_all([attempt])
+thread.join()`,
+
+	"a task does not wait for the chain": `
+import asyncio
+async def main():
+    stall_chain(3)
+    attempt = new_attempt()
+    attempt.future = asyncio.get_running_loop().create_future()
+    Attempt.finish_all([attempt])
+    await attempt.future
+asyncio.run(main())`,
+
+	"the next calls of woken threads join a partial batch": `
+sizes = []
+lane = Lane(Capacity(2, 1, 2), lambda attempts, on_connected: sizes.append(len(attempts)), lambda: 256)
+sleepers = stall_chain(3)
+attempts = [new_attempt() for _ in sleepers]
+for attempt, sleeper in zip(attempts, sleepers):
+    lane.enqueue(attempt)
+    if attempt is attempts[0]:
+        asleep.acquire()  # The sender has joined the chain.
+    chain.leave(sleeper)
+attempts[-1].wait()
+assert sizes == [3], f"the batches have {sizes} calls, want one batch of 3"`,
+
+	"a sender does not wait for a stalled chain": `
+stockade.attempt.CHECK_INTERVAL = wakeups.MAX_DRAIN_WAIT = 0.001
+stall_chain(3)
+attempt = new_attempt()
+Lane(Capacity(2, 1, 2), lambda attempts, on_connected: None, lambda: 256).enqueue(attempt)
+attempt.wait()`,
+}
+
+// TestPythonWakesEveryCaller fails with the stacks of all threads if one of them is not woken.
 func TestPythonWakesEveryCaller(t *testing.T) {
 	t.Parallel()
-	const script = `
-import math, threading
-from stockade import lane
-from stockade.attempt import WAKE_WINDOW, Attempt
-from stockade.protocol import Request, Route
-
-lane.SENDER_CHECK_INTERVAL = 3600
-queued = threading.Semaphore(0)
-full = lane.Lane(lane.Capacity(0, 1, 0), None)  # It never sends.
-
-class Waiting(Attempt):
-    def wait(self, timeout):
-        queued.release()
-        return super().wait(timeout)
-
-class Interrupted(Attempt):
-    def wait(self, timeout):
-        queued.release()
-        raise SystemExit
-
-def attempts(kind):
-    return [kind(Request(Route("POST", "/", "action"), "/", {}, None, 0), None, math.inf, 0, False) for _ in range(3 * WAKE_WINDOW)]
-
-tasks, callers = attempts(Attempt), attempts(Interrupted) + attempts(Waiting)
-returned = []
-threads = [threading.Thread(target=lambda a: returned.append(full.run(a)), args=(attempt,), daemon=True) for attempt in callers]
-for thread in threads:
-    thread.start()
-    queued.acquire()
-Attempt.finish_all(tasks + callers)
-for number, thread in enumerate(threads):
-    thread.join(60)
-    assert not thread.is_alive(), f"thread {number} was not woken"
-assert len(returned) == 3 * WAKE_WINDOW, f"only {len(returned)} threads returned"
-
-stuck, tasks = attempts(Attempt), attempts(Attempt)
-for attempt in stuck:
-    attempt.has_waiting_thread = True
-Attempt.finish_all(stuck + tasks)
-assert not any(task._wakeup.locked() for task in tasks), "a task had to wait for the threads"
-woken = sum(not attempt._wakeup.locked() for attempt in stuck)
-assert woken == WAKE_WINDOW, f"{woken} threads were woken at once"
-assert stuck[-1].wait(0), "the periodic check missed a finished attempt"
-`
-	runPython(t, script, http.NotFound)
+	for name, script := range pythonWakeupScripts {
+		t.Run(name, func(t *testing.T) { runPython(t, pythonWakeupsPrelude+script, http.NotFound) })
+	}
 }

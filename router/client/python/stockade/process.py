@@ -39,7 +39,7 @@ def is_uwsgi_master() -> bool:
     hand the GIL to that thread, which it does not have, and deadlocks.
     """
     uwsgi: Any = sys.modules.get("uwsgi")
-    if not hasattr(uwsgi, "worker_id"):
+    if uwsgi is None or not hasattr(uwsgi, "worker_id"):
         return False
     # Mules and spoolers also have the worker ID 0. Without --master, masterpid is 0, and the first process forks.
     return uwsgi.worker_id() == 0 and uwsgi.masterpid() in (0, os.getpid())
