@@ -111,7 +111,6 @@ func (w *writer) recycleSegments(free []*segment) {
 func (w *writer) adoptSpares() error {
 	wal := w.wal
 	for i, s := range slices.Backward(w.spare) {
-
 		size, err := s.Size()
 		if err != nil {
 			return err
