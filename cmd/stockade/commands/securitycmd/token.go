@@ -39,7 +39,7 @@ token. That token must have the admin role.
 Each token has one role:
 
   - monitor: can read metrics and show a wallboard, but sees no buyer or order.
-  - read: can read everything.
+  - read: can read everything except backups, tokens and profiles.
   - sell: can also create and manage reservations.
   - stock: can also record inventory counts, restocks and adjustments, move stock
     between SKUs, and mark a SKU's sold units as shipped.
