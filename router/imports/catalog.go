@@ -124,7 +124,7 @@ func (im *Import) searchForSpellings(ctx context.Context, isNewSpelling map[stri
 	}
 	isNamed := im.NamedSKUs()
 	var selection router.SKUSelection
-	selection.Spellings = shardrpc.NewSpellingSet(isNewSpelling)
+	selection.SpellingSet = shardrpc.NewSpellingSet(isNewSpelling)
 	err = router.Retry(ctx, func() error {
 		similar = similarNames{bySpelling: make(map[string]string), isAmbiguous: make(map[string]bool)}
 		return im.Router.ForEachSKUPage(ctx, selection, func(page []allocator.SKUSummary) error {

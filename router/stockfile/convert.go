@@ -330,8 +330,11 @@ func (r *Row) addNameToMetadata() {
 // metadataWithName sets the member "name" of a JSON object, which may be an empty string. It returns metadata unchanged
 // if that is not an object.
 func metadataWithName(metadata, name string) string {
+	if metadata == "" { // Most rows have no other metadata.
+		return `{"name":` + quoteJSON(name) + "}"
+	}
 	var members map[string]json.RawMessage
-	if err := json.Unmarshal([]byte(cmp.Or(metadata, "{}")), &members); err != nil || members == nil {
+	if err := json.Unmarshal([]byte(metadata), &members); err != nil || members == nil {
 		return metadata
 	}
 	members["name"] = json.RawMessage(quoteJSON(name))

@@ -45,7 +45,7 @@ func (r ListSKUsRequest) isValid() bool {
 // IsUnfiltered reports whether the request returns every SKU that it scans. The cost of such a request is bounded
 // by its limit.
 func (r ListSKUsRequest) IsUnfiltered() bool {
-	hasFilter := r.Filter.Words != nil || len(r.Filter.Spellings) > 0 || r.Filter.RequiredFlags|r.Filter.ExcludedFlags != 0
+	hasFilter := r.Filter.Words != nil || r.Filter.hasSpellings() || r.Filter.RequiredFlags|r.Filter.ExcludedFlags != 0
 	return !hasFilter && !r.OnlyBundles && !r.CountOnly && !r.CountsDecided
 }
 
@@ -93,13 +93,13 @@ type SKUFilter struct {
 	ExcludedFlags SKUFlag          `json:"Without"`
 	Now           allocator.Millis `json:"Now"`
 
-	// Spellings omits most SKUs that resemble none of some names. The caller must compare the names of the rows.
-	Spellings SpellingSet `json:"Resembles,omitempty"`
+	// SpellingSet omits most SKUs that resemble none of some names. The caller must compare the names of the rows.
+	SpellingSet
 	// StockedAt selects the SKUs that had been created at this time, and are neither bundles, quotas nor untracked.
 	StockedAt allocator.Millis `json:"StockedAt,omitzero"`
 }
 
-// Matches reports whether a SKU passes the filter. It ignores FlagSoldOut, Spellings and StockedAt, which the caller must check.
+// Matches reports whether a SKU passes the filter. It ignores FlagSoldOut, SpellingSet and StockedAt, which the caller must check.
 // It calls name only if it needs the product name.
 func (f *SKUFilter) Matches(sku allocator.SKU, p *allocator.Policy, lowStock, hasShortfall bool, name func() string) bool {
 	var has SKUFlag
@@ -173,8 +173,8 @@ func withoutAccents(text string) string {
 
 // Evaluate computes the response to the request from a view of the ledger. The index must have the hashes of skuname.Hash.
 func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a ListSKUsResponse) {
-	if len(r.Filter.Spellings) > 0 {
-		names = names.FilterByHash(r.Filter.Spellings.matches)
+	if r.Filter.hasSpellings() {
+		names = names.FilterByHash(r.Filter.matchesHash)
 	}
 	usesShortfall := (r.Filter.RequiredFlags|r.Filter.ExcludedFlags)&FlagShortfall != 0
 	usesSoldOut := (r.Filter.RequiredFlags|r.Filter.ExcludedFlags)&FlagSoldOut != 0

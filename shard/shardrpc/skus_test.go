@@ -30,7 +30,7 @@ func newCatalogView(t *testing.T, size int) (*ledger.View, ledger.SKUIndex) {
 func TestSearchForSpellingsFoldsNoName(t *testing.T) {
 	const size = 2000
 	view, names := newCatalogView(t, size)
-	request := ListSKUsRequest{Limit: size, Filter: SKUFilter{Spellings: NewSpellingSet(map[string]bool{"cap-7": true})}}
+	request := ListSKUsRequest{Limit: size, Filter: SKUFilter{SpellingSet: NewSpellingSet(map[string]bool{"cap-7": true})}}
 	var rows []allocator.SKUSummary
 	allocations := testing.AllocsPerRun(2, func() { rows = request.Evaluate(view, names).SKUs })
 	if len(rows) != 1 || rows[0].SKU != "CAP-7" || allocations > size/100 {

@@ -14,16 +14,18 @@ func TestSpellingSetMatchesAllSpellingsAndFewOtherSKUs(t *testing.T) {
 		folded[skuname.Fold(fmt.Sprint("Mug-", i))] = true
 	}
 	set := NewSpellingSet(folded)
+	firstBitsOnly := SpellingSet{SpellingBits: set.SpellingBits} // A node of format 12 reads the set like this.
 	unrelated := 0
 	for i := range count {
-		if spelling := fmt.Sprint("00ＭUG-", i); !set.matches(skuname.Hash(spelling)) {
+		spelling := fmt.Sprint("00ＭUG-", i)
+		if hash := skuname.Hash(spelling); !set.matchesHash(hash) || !firstBitsOnly.matchesHash(hash) {
 			t.Fatalf("the set does not match %s", spelling)
 		}
-		if set.matches(skuname.Hash(fmt.Sprint("Mug-", count+i))) {
+		if set.matchesHash(skuname.Hash(fmt.Sprint("Mug-", count+i))) {
 			unrelated++
 		}
 	}
-	if unrelated > count/20 {
-		t.Errorf("the set matches %d of %d unrelated SKUs, want at most 5%%", unrelated, count)
+	if unrelated > count/1000 {
+		t.Errorf("the set matches %d of %d unrelated SKUs, want at most 0.1%%", unrelated, count)
 	}
 }
