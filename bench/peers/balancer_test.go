@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -32,7 +33,8 @@ type balancer struct {
 
 // startBalancer starts a load generator that has no targets yet. The caller must close the balancer.
 func startBalancer(part string, addrs, adminURLs []string) (*balancer, error) {
-	config, err := json.Marshal(generatorConfig{Part: part, Addrs: addrs, Connections: connectionsPerMachine})
+	connections := cmp.Or(trafficByName[part].connections, connectionsPerMachine)
+	config, err := json.Marshal(generatorConfig{Part: part, Addrs: addrs, Connections: connections})
 	if err != nil {
 		return nil, err
 	}

@@ -31,11 +31,12 @@ type simulator struct {
 // compare sends the traffic of a part to clusters of all layouts at the same time, so that a change in the speed of the host affects
 // all of them alike. It fails the test if the results are not valid.
 func (s simulator) compare(ctx context.Context, part string, layouts []layout) comparison {
-	machines := 0
+	machines, cores := 0, 0
 	for _, l := range layouts {
 		machines += l.machines
+		cores += l.cores()
 	}
-	slowdown := slowdownFor(machines)
+	slowdown := slowdownFor(cores)
 	fmt.Printf("Starting %d machines, which will run %d times slower than the host\n", machines, slowdown)
 	began := time.Now()
 	var clusters []*simulatedCluster
@@ -97,7 +98,7 @@ func (s simulator) measureTogether(ctx context.Context, clusters []*simulatedClu
 		result := layoutResult{layout: c.layout}
 		isLeader := c.findLeaders()
 		for round := range rounds {
-			result.rounds = append(result.rounds, summarizeRound(readings[i][round], readings[i][round+1], isLeader))
+			result.rounds = append(result.rounds, c.summarizeRound(readings[i][round], readings[i][round+1], isLeader))
 		}
 		if counts := readings[i][rounds].counts; counts.Wrong > 0 {
 			s.Errorf("%v sent %d wrong responses. The first was:\n%s", c.layout, counts.Wrong, counts.FirstWrong)

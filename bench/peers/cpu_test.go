@@ -10,13 +10,19 @@ import (
 type cpuWorkload struct {
 	title    string
 	traffic  string  // The key in trafficByName.
-	requests float64 // The number of requests that the row counts.
+	requests float64 // The number of requests that the row counts. Each item of a batch counts as a request.
 }
 
 var (
 	mixedSaleWork = cpuWorkload{"Average request of a mixed sale", "mix", 1}
-	checkoutWork  = cpuWorkload{"Checkout: a reservation and its confirmation", "checkouts", 2}
-	cpuWorkloads  = []cpuWorkload{mixedSaleWork, checkoutWork}
+	// singleWorkloads each have one kind of work.
+	singleWorkloads = []cpuWorkload{
+		{"Page view", "views", 1},
+		{"Sold-out rejection", "rejections", 1},
+		{"Checkout: a reservation and its confirmation", "checkouts", 2},
+		{fmt.Sprint("Reservation in a batch of ", reservationsPerBatch), "batches", 1},
+	}
+	cpuWorkloads = append([]cpuWorkload{mixedSaleWork}, singleWorkloads...)
 )
 
 // routerWarmUp fills the router's caches and buffers.

@@ -21,10 +21,12 @@ type generatorConfig struct {
 	Connections int      // For each machine.
 }
 
-// responseCounts contains the responses since the start of a generator.
+// responseCounts counts responses. Each result of a batch counts as one.
 type responseCounts struct {
-	Useful, Shed, Wrong int
-	FirstWrong          string
+	Useful     int // The responses that the stock calls for, which can be sold-out rejections.
+	Shed       int // The cluster was too busy for these requests.
+	Wrong      int
+	FirstWrong string
 }
 
 // generatorPause is how long a generator sleeps if no response has arrived. It does not wait in epoll, because a server
@@ -154,17 +156,13 @@ func (g *generator) receive(c *generatorConn) (err error) {
 	if !isComplete {
 		return nil
 	}
-	switch g.source.receive(c.kind, status, body) {
-	case usefulResponse:
-		g.counts.Useful++
-	case shedResponse:
-		g.counts.Shed++
-	case wrongResponse:
-		if g.counts.Wrong == 0 {
-			g.counts.FirstWrong = string(c.response)
-		}
-		g.counts.Wrong++
+	received := g.source.receive(c.kind, status, body)
+	if received.Wrong > 0 && g.counts.Wrong == 0 {
+		g.counts.FirstWrong = string(c.response)
 	}
+	g.counts.Useful += received.Useful
+	g.counts.Shed += received.Shed
+	g.counts.Wrong += received.Wrong
 	c.isBusy = false
 	if err := g.client.reconnectIfRetired(c.conn); err != nil {
 		return err

@@ -15,31 +15,33 @@ type roundResult struct {
 	targets   float64 // The machines that got requests at the end of the round.
 	// The CPU time per useful response, in microseconds, is the sum over the leaders and over all other machines.
 	leaderMicros, otherMicros float64
-	// These are the average shares of the round for which the machines were busy.
+	// These are the average shares of their cores that the machines used.
 	leadersBusy, othersBusy float64
 	busiest                 float64 // The highest share of any machine.
 }
 
 // summarizeRound calculates the figures between two readings.
-func summarizeRound(from, to reading, isLeader []bool) roundResult {
+func (l layout) summarizeRound(from, to reading, isLeader []bool) roundResult {
 	seconds := (to.at - from.at).Seconds()
 	useful := float64(to.counts.Useful - from.counts.Useful)
 	shed := float64(to.counts.Shed - from.counts.Shed)
 	r := roundResult{rate: useful / seconds, shedShare: shed / (useful + shed), targets: float64(to.targets)}
-	var leaders, leaderSeconds, others, otherSeconds float64
+	var leaderCores, leaderSeconds, otherCores, otherSeconds float64
 	for i := range isLeader {
 		used := (to.cpuTimes[i] - from.cpuTimes[i]).Seconds()
-		r.busiest = max(r.busiest, used/seconds)
+		cores := 1.0
 		if isLeader[i] {
-			leaders++
+			cores = float64(l.coresPerLeader())
+			leaderCores += cores
 			leaderSeconds += used
 		} else {
-			others++
+			otherCores += cores
 			otherSeconds += used
 		}
+		r.busiest = max(r.busiest, used/cores/seconds)
 	}
 	r.leaderMicros, r.otherMicros = 1e6*leaderSeconds/useful, 1e6*otherSeconds/useful
-	r.leadersBusy, r.othersBusy = leaderSeconds/leaders/seconds, otherSeconds/others/seconds
+	r.leadersBusy, r.othersBusy = leaderSeconds/leaderCores/seconds, otherSeconds/otherCores/seconds
 	return r
 }
 
@@ -74,18 +76,18 @@ func (r layoutResult) relativeTo(baseline layoutResult) samples {
 	return ratios
 }
 
-// The busiest machine of a cluster must use about all of its core, and not more.
+// The busiest machine of a cluster must use about all of its cores, and not more.
 const minBusiestShare, maxBusiestShare = 0.9, 1.1
 
-// checkSaturation returns an error unless the busiest machine used about one core in every round. That does not prove that
-// the core was the limit, because a leader is fully busy with small batches long before its limit.
+// checkSaturation returns an error unless the busiest machine used about all of its cores in every round. That does not
+// prove that they were the limit, because a leader is fully busy with small batches long before its limit.
 func (r layoutResult) checkSaturation() error {
 	busiest := r.column(func(round roundResult) float64 { return round.busiest })
 	if slices.Min(busiest) < minBusiestShare {
-		return fmt.Errorf("the results are not valid, because the load saturated none of the %v: the busiest used %v cores", r.layout, busiest)
+		return fmt.Errorf("the results are not valid, because the load saturated none of the %v: the busiest used %v of its cores", r.layout, busiest)
 	}
 	if slices.Max(busiest) > maxBusiestShare {
-		return fmt.Errorf("the results are not valid, because one of the %v used %v cores. Use longer rounds", r.layout, busiest)
+		return fmt.Errorf("the results are not valid, because one of the %v used %v times its cores. Use longer rounds", r.layout, busiest)
 	}
 	return nil
 }
@@ -116,17 +118,20 @@ func (c comparison) table() string {
 	return text.String()
 }
 
-// growthTable formats the throughput of clusters that each have twice the machines of the one before.
+// growthTable formats the throughput of each cluster, and compares it with that of the first.
 func (c comparison) growthTable() string {
 	var text strings.Builder
-	text.WriteString("| Machines | Layout | Requests/s | Relative to three machines |\n|---|---|---|---|\n")
+	text.WriteString("| Machines | Cores | Layout | Requests/s | Relative to three machines |\n|---|---|---|---|---|\n")
 	for i, r := range c {
 		relative := "1"
 		if i > 0 {
 			relative = r.relativeTo(c[0]).String()
 		}
-		fmt.Fprintf(&text, "| %d | %s on %d nodes, and %d routers | %v | %s |\n",
-			r.machines, formatShards(r.shards), r.nodes(), r.machines-r.nodes(), r.rates(), relative)
+		roles := fmt.Sprintf("%s on %d nodes, and %d routers", formatShards(r.shards), r.nodes(), r.machines-r.nodes())
+		if r.extraLeaderCores > 0 {
+			roles += fmt.Sprintf(". Each leader has %d cores.", r.coresPerLeader())
+		}
+		fmt.Fprintf(&text, "| %d | %d | %s | %v | %s |\n", r.machines, r.cores(), roles, r.rates(), relative)
 	}
 	return text.String()
 }
@@ -140,8 +145,13 @@ func TestSimulationSummarizesARound(t *testing.T) {
 		leaderMicros: 500, otherMicros: 250,
 		leadersBusy: 1, othersBusy: 0.25, busiest: 1,
 	}
-	if got := summarizeRound(from, to, []bool{false, true, false}); got != want {
+	isLeader := []bool{false, true, false}
+	if got := (layout{}).summarizeRound(from, to, isLeader); got != want {
 		t.Errorf("summarizeRound returned %+v, want %+v", got, want)
+	}
+	want.leadersBusy, want.busiest = 0.5, 0.5
+	if got := (layout{extraLeaderCores: 1}).summarizeRound(from, to, isLeader); got != want {
+		t.Errorf("with two cores per leader, summarizeRound returned %+v, want %+v", got, want)
 	}
 }
 

@@ -16,6 +16,9 @@ import (
 // advisedLayouts is the way to grow a cluster that the manual advises. Each layout has twice the machines of the one before.
 var advisedLayouts = []layout{{machines: 3, shards: 1}, {machines: 6, shards: 1}, leaderLayout, {machines: 24, shards: 2}}
 
+// twoCoreLayout is the largest advised layout with a second core for each leader, which the manual advises before more shards.
+var twoCoreLayout = layout{machines: 24, shards: 2, extraLeaderCores: 1}
+
 // leaderLayout is the largest advised layout with one shard. The leader's CPU time per request is measured in it.
 var leaderLayout = layout{machines: 12, shards: 1}
 
@@ -59,15 +62,17 @@ func (b *benchmark) newSimulator(ctx context.Context) simulator {
 func (s simulator) measureGrowth(ctx context.Context) {
 	leaderTimes := make(map[cpuWorkload]samples)
 	s.runAlone(mixedSaleWork.traffic, func(s simulator) {
-		results := s.compare(ctx, mixedSaleWork.traffic, advisedLayouts)
+		results := s.compare(ctx, mixedSaleWork.traffic, slices.Concat(advisedLayouts, []layout{twoCoreLayout}))
 		fmt.Printf("\n%s\n%s\n", results.growthTable(), results.table())
 		leaderTimes[mixedSaleWork] = results.of(leaderLayout).leaderMicros(mixedSaleWork)
 	})
-	s.runAlone(checkoutWork.traffic, func(s simulator) {
-		results := s.compare(ctx, checkoutWork.traffic, []layout{leaderLayout})
-		fmt.Printf("\n%s\n", results.table())
-		leaderTimes[checkoutWork] = results.of(leaderLayout).leaderMicros(checkoutWork)
-	})
+	for _, w := range singleWorkloads {
+		s.runAlone(w.traffic, func(s simulator) {
+			results := s.compare(ctx, w.traffic, []layout{leaderLayout})
+			fmt.Printf("\n%s\n", results.table())
+			leaderTimes[w] = results.of(leaderLayout).leaderMicros(w)
+		})
+	}
 	fmt.Println("\n| Work | Leader, µs |\n|---|---|")
 	for _, w := range cpuWorkloads {
 		if micros, wasMeasured := leaderTimes[w]; wasMeasured {

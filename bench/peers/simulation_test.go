@@ -17,16 +17,24 @@ import (
 // nodesPerShard is the number of replicas of a shard. Each node of a layout has one replica.
 const nodesPerShard = 3
 
-// layout describes a cluster of equal machines. The machines that are not nodes are standalone routers.
+// layout describes a cluster of machines with one core. The machines that are not nodes are standalone routers.
 type layout struct {
 	machines, shards int
+	extraLeaderCores int  // Each leader has this many further cores.
 	isBefore         bool // If true, the cluster runs the BEFORE build.
 }
 
 func (l layout) nodes() int { return nodesPerShard * l.shards }
 
+func (l layout) coresPerLeader() int { return 1 + l.extraLeaderCores }
+
+func (l layout) cores() int { return l.machines + l.shards*l.extraLeaderCores }
+
 func (l layout) String() string {
 	text := fmt.Sprintf("%d machines with %s", l.machines, formatShards(l.shards))
+	if l.extraLeaderCores > 0 {
+		text += fmt.Sprintf(" and %d cores per leader", l.coresPerLeader())
+	}
 	if l.isBefore {
 		return text + " (before)"
 	}
@@ -43,8 +51,8 @@ func formatShards(shards int) string {
 // machinesCoreShare is the share of a host's core that all simulated machines together may use.
 const machinesCoreShare = 0.75
 
-// slowdownFor returns the factor by which the given number of machines must be slowed to fit on one core of the host.
-func slowdownFor(machines int) int { return int(math.Ceil(float64(machines) / machinesCoreShare)) }
+// slowdownFor returns the factor by which the given number of simulated cores must be slowed to fit on one core of the host.
+func slowdownFor(cores int) int { return int(math.Ceil(float64(cores) / machinesCoreShare)) }
 
 // These durations are in simulated time.
 const (
@@ -59,8 +67,8 @@ const (
 // warmUpSlowdown lets three nodes run at their full simulated speed. Further machines get the rest of the host's core.
 const warmUpSlowdown = 4
 
-// simulatedCluster is a cluster in which each process simulates a machine with one core. A machine that is slowed by a
-// factor of n has 1/n of a core, and a clock that runs n times slower.
+// simulatedCluster is a cluster in which each process simulates a machine. A machine that is slowed by a factor of n has
+// 1/n of the host's core for each of its own, and a clock that runs n times slower.
 type simulatedCluster struct {
 	limitedCluster
 	layout
@@ -135,8 +143,19 @@ func (c *simulatedCluster) hostDuration(simulated time.Duration) time.Duration {
 	return time.Duration(c.slowdown) * simulated
 }
 
-// limitCPU gives each machine one core by its own clock.
-func (c *simulatedCluster) limitCPU() { c.setQuota(machineQuota, c.hostDuration(machineQuota)) }
+// limitCPU gives each machine the CPU time of its cores, by its own clock.
+func (c *simulatedCluster) limitCPU() {
+	period := c.hostDuration(machineQuota)
+	c.setQuota(machineQuota, period)
+	if c.extraLeaderCores == 0 {
+		return
+	}
+	for machine, isLeader := range c.findLeaders() {
+		if isLeader {
+			c.must(c.groups[machine].setQuota(time.Duration(c.coresPerLeader())*machineQuota, period))
+		}
+	}
+}
 
 func (c *simulatedCluster) liftCPULimit() { c.setQuota(noQuota, cpuPeriod) }
 

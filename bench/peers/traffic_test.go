@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -23,7 +25,10 @@ const (
 	reserveInStock // Half of these reservations are of hot SKUs, and half of the catalog.
 	confirmReservation
 	reserveFewUnits
+	reserveBatch // Its items are like reserveInStock.
 )
+
+const reservationsPerBatch = 100
 
 // traffic describes the requests that the simulated machines get.
 type traffic struct {
@@ -32,6 +37,8 @@ type traffic struct {
 	// roundTime is the default length of a round, in simulated time. A steady rate needs several garbage collections
 	// of every machine.
 	roundTime time.Duration
+	// connections is the number of connections to each machine. The default is connectionsPerMachine.
+	connections int
 }
 
 // trafficByName contains the traffic of each measurement of make bench.
@@ -43,6 +50,22 @@ var trafficByName = map[string]traffic{
 		},
 		stock:     []*catalog{hotSKUs, soldOutSKUs, shopCatalog},
 		roundTime: 2 * time.Second,
+	},
+	"views": {
+		percents:  map[requestKind]int{viewHotSKU: 31, viewSoldOut: 31, viewCatalog: 38}, // As in the mix.
+		stock:     []*catalog{hotSKUs, soldOutSKUs, shopCatalog},
+		roundTime: time.Second,
+	},
+	"rejections": {
+		percents:  map[requestKind]int{reserveSoldOut: 100},
+		stock:     []*catalog{soldOutSKUs},
+		roundTime: time.Second,
+	},
+	"batches": {
+		percents:    map[requestKind]int{reserveBatch: 100},
+		stock:       []*catalog{hotSKUs, shopCatalog},
+		roundTime:   time.Second,
+		connections: 8, // The default would put so many reservations in flight that the leader would shed most of them.
 	},
 	"checkouts": {
 		percents:  map[requestKind]int{reserveInStock: 50, confirmReservation: 50},
@@ -109,7 +132,9 @@ func (s *requestSource) next(buf []byte) (request []byte, kind requestKind, err 
 	case requestToken:
 		request = appendPost(buf, "/v1/tokens", "", `{"sku":"`+randomSKU(hotSKUs)+`"}`)
 	case reserveInStock:
-		request = s.appendReserve(buf, either(randomSKU(hotSKUs), shopCatalog.skuName(s.pickByRank())))
+		request = s.appendReserve(buf, s.randomSKUInStock())
+	case reserveBatch:
+		request = s.appendBatch(buf)
 	case confirmReservation:
 		request = appendPost(buf, "/v1/reservations/"+s.unconfirmed[0]+"/confirm", "", "")
 		s.unconfirmed = s.unconfirmed[1:]
@@ -126,11 +151,11 @@ func (s *requestSource) next(buf []byte) (request []byte, kind requestKind, err 
 
 func randomSKU(c *catalog) string { return c.skuName(rand.IntN(c.skus)) }
 
-func either(a, b string) string {
+func (s *requestSource) randomSKUInStock() string {
 	if rand.IntN(2) == 0 {
-		return a
+		return randomSKU(hotSKUs)
 	}
-	return b
+	return shopCatalog.skuName(s.pickByRank())
 }
 
 func appendView(buf []byte, sku string) []byte {
@@ -138,9 +163,20 @@ func appendView(buf []byte, sku string) []byte {
 }
 
 func (s *requestSource) appendReserve(buf []byte, sku string) []byte {
+	return appendPost(buf, "/v1/reservations", "Idempotency-Key: "+s.nextKey()+"\r\n", reserveOneUnitBody(sku))
+}
+
+func (s *requestSource) appendBatch(buf []byte) []byte {
+	items := make([]string, reservationsPerBatch)
+	for i := range items {
+		items[i] = `{"idempotency_key":"` + s.nextKey() + `",` + strings.TrimPrefix(reserveOneUnitBody(s.randomSKUInStock()), "{")
+	}
+	return appendPost(buf, "/v1/reservations/batch", "", `{"reservations":[`+strings.Join(items, ",")+"]}")
+}
+
+func (s *requestSource) nextKey() string {
 	s.reserveCount++
-	header := "Idempotency-Key: order-" + strconv.Itoa(s.reserveCount) + "\r\n"
-	return appendPost(buf, "/v1/reservations", header, reserveOneUnitBody(sku))
+	return "order-" + strconv.Itoa(s.reserveCount)
 }
 
 func reserveOneUnitBody(sku string) string {
@@ -152,18 +188,34 @@ func appendPost(buf []byte, path, headers, body string) []byte {
 	return fmt.Appendf(buf, format, path, headers, len(body), body)
 }
 
-// responseClass says how a response counts.
-type responseClass int
-
-const (
-	usefulResponse responseClass = iota // The response that the stock calls for, which can be a sold-out rejection.
-	shedResponse                        // The cluster was too busy for the request.
-	wrongResponse
+// These are the ways in which a single response can count.
+var (
+	usefulResponse = responseCounts{Useful: 1}
+	shedResponse   = responseCounts{Shed: 1}
+	wrongResponse  = responseCounts{Wrong: 1}
 )
 
+var shedStatuses = []int{http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout}
+
+// countBatchResults classifies each result in the response to a batch. A missing result counts as wrong.
+func countBatchResults(status int, body []byte) responseCounts {
+	if slices.Contains(shedStatuses, status) {
+		return responseCounts{Shed: reservationsPerBatch}
+	}
+	counts := responseCounts{Useful: bytes.Count(body, []byte(`{"status":201,"reservation":`))}
+	for _, shed := range shedStatuses {
+		counts.Shed += bytes.Count(body, fmt.Appendf(nil, `{"status":%d,"problem":`, shed))
+	}
+	counts.Wrong = reservationsPerBatch - counts.Useful - counts.Shed
+	return counts
+}
+
 // receive classifies a response, and keeps the ID of a new reservation for a later confirmation.
-func (s *requestSource) receive(kind requestKind, status int, body []byte) responseClass {
-	if status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout {
+func (s *requestSource) receive(kind requestKind, status int, body []byte) responseCounts {
+	if kind == reserveBatch {
+		return countBatchResults(status, body)
+	}
+	if slices.Contains(shedStatuses, status) {
 		return shedResponse
 	}
 	isSoldOut := status == http.StatusConflict && bytes.Contains(body, []byte(`"insufficient-stock"`))
@@ -197,12 +249,14 @@ func (s *requestSource) receive(kind requestKind, status int, body []byte) respo
 
 func TestSimulationClassifiesResponses(t *testing.T) {
 	const soldOut = `{"code":"insufficient-stock"}`
+	batch := `{"results":[` + strings.Repeat(`{"status":201,"reservation":{}},`, reservationsPerBatch-2) +
+		`{"status":503,"problem":{"status":503}},{"status":409,"problem":` + soldOut + `}]}`
 	for _, tt := range []struct {
 		name   string
 		kind   requestKind
 		status int
 		body   string
-		want   responseClass
+		want   responseCounts
 	}{
 		{"rejection of a sold-out SKU", reserveSoldOut, 409, soldOut, usefulResponse},
 		{"sale of a sold-out SKU", reserveSoldOut, 201, `{"id":"r1"}`, wrongResponse},
@@ -215,9 +269,12 @@ func TestSimulationClassifiesResponses(t *testing.T) {
 		{"view that shows sold units", viewSoldOut, 200, `{"available":7,"sold_out":false}`, wrongResponse},
 		{"view of a missing SKU", viewCatalog, 404, "", wrongResponse},
 		{"overload", confirmReservation, 503, "", shedResponse},
+		{"batch", reserveBatch, 200, batch, responseCounts{Useful: reservationsPerBatch - 2, Shed: 1, Wrong: 1}},
+		{"shed batch", reserveBatch, 503, "", responseCounts{Shed: reservationsPerBatch}},
+		{"invalid batch", reserveBatch, 400, "", responseCounts{Wrong: reservationsPerBatch}},
 	} {
 		if got := new(requestSource).receive(tt.kind, tt.status, []byte(tt.body)); got != tt.want {
-			t.Errorf("%s: the class is %d, want %d", tt.name, got, tt.want)
+			t.Errorf("%s: the counts are %+v, want %+v", tt.name, got, tt.want)
 		}
 	}
 }
