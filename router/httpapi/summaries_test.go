@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
-	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -13,14 +13,18 @@ import (
 	"stockade/router/problems"
 )
 
-// messageField matches the start of a field that can contain a message.
-var messageField = regexp.MustCompile(`"(detail|warning|divergence|old_waitlist)":"`)
+// messageFields has the names of the fields that can contain a message.
+var messageFields = []string{"detail", "warning", "divergence", "old_waitlist"}
+
+func hasMessageField(body []byte) bool {
+	return slices.ContainsFunc(messageFields, func(name string) bool { return bytes.Contains(body, []byte(`"`+name+`":"`)) })
+}
 
 // checkSummaries checks the messages in a response. On the admin port, every problem has a summary, and no summary,
 // objection, warning or reason has the API's terms. On the data port, no problem has a summary.
 func checkSummaries(t testing.TB, isDataPort bool, a *testResponse) {
 	t.Helper()
-	if !strings.Contains(a.Header.Get(headerContentType), "json") || !messageField.Match(a.body) {
+	if !strings.Contains(a.Header.Get(headerContentType), "json") || !hasMessageField(a.body) {
 		return
 	}
 	for documents := json.NewDecoder(bytes.NewReader(a.body)); ; {
@@ -51,7 +55,7 @@ func checkMessagesIn(t testing.TB, isDataPort bool, value any) {
 		case name == "metadata" || name == "errors" || isProblem && name == "detail": // These are the user's, or for programmers.
 		case !isText:
 			checkMessagesIn(t, isDataPort, member)
-		case !isDataPort && (name == "summary" && isProblem || messageField.MatchString(`"`+name+`":"`)):
+		case !isDataPort && (name == "summary" && isProblem || slices.Contains(messageFields, name)):
 			checkMessage(t, name, text)
 		}
 	}

@@ -67,12 +67,18 @@ func forbidUnlistedProperties(v any) {
 	}
 }
 
+// These replacers are shared, because building one costs more than the rest of a lookup.
+var (
+	tokenEscaper   = strings.NewReplacer("~", "~0", "/", "~1")
+	tokenUnescaper = strings.NewReplacer("~1", "/", "~0", "~")
+)
+
 // Resolve returns the value at a JSON Pointer, or nil if there is none. If the value is a $ref, Resolve follows it.
 // The second result is the pointer of the value that it returns.
 func (d *Document) Resolve(pointer string) (any, string) {
 	v := any(d.Root)
 	for _, token := range strings.Split(pointer, "/")[1:] {
-		token = strings.NewReplacer("~1", "/", "~0", "~").Replace(token)
+		token = tokenUnescaper.Replace(token)
 		m, ok := v.(map[string]any)
 		if !ok {
 			return nil, pointer
@@ -87,7 +93,7 @@ func (d *Document) Resolve(pointer string) (any, string) {
 
 // EscapePointerToken escapes a name for use as one token of a JSON Pointer.
 func EscapePointerToken(name string) string {
-	return strings.NewReplacer("~", "~0", "/", "~1").Replace(name)
+	return tokenEscaper.Replace(name)
 }
 
 // NotFoundResponsePointer is the JSON Pointer of the shared response for all paths that the document does not list.
