@@ -96,8 +96,8 @@ func (e rulesEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, 
 // policyHasValues reports whether a SKU's policy already has the values of a step.
 func policyHasValues(sku *allocator.BucketReport, values api.MergePatch) bool {
 	current := router.SettingsAsPatch(sku)
-	wanted, err := policyWithValues(sku, values)
-	return err == nil && policy.Diff(&current, &wanted) == ""
+	wanted, _ := policyWithValues(sku, values) // An earlier release may have stored a policy that is invalid now.
+	return policy.Diff(&current, &wanted) == ""
 }
 
 // policyWithValues returns a SKU's policy with the values of a step, which come from policy.Diff. Unlike a merge

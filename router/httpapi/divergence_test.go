@@ -37,6 +37,15 @@ func TestCheckAndDryRunWarnAboutDivergingSizes(t *testing.T) {
 	}
 }
 
+func TestBulkChangeKeepsTheLimitOfAGroup(t *testing.T) {
+	h := newSizesHarness(t)
+	result := h.postBulk("", `{"prefix":"shoe-","rules":{"max_per_buyer":null}}`)
+	if result.Changed != 0 || result.Refused != 2 {
+		t.Errorf("removing the limit of a group returned %+v, want both sizes to be rejected", result)
+	}
+	h.do("PATCH", "/v1/skus/shoe-41", `{"low_at":1}`).wantStatus(http.StatusOK)
+}
+
 func TestCheckWarnsAboutANewSize(t *testing.T) {
 	h := newSizesHarness(t)
 	const limit = `"limit_group":"shoe","max_per_buyer":2`

@@ -165,7 +165,7 @@ func TestDryRunPredictsEveryRejection(t *testing.T) {
 		`"paused":true`:                  "nothing sku-not-found",
 		`"paused":false`:                 "nothing sku-not-found",
 		`"rules":{"safety_stock":50}`:    "ebook invalid-request, kit invalid-request, mug below-reserved, nothing sku-not-found",
-		`"rules":{"limit_group":"cups"}`: "kit invalid-request, nothing sku-not-found",
+		`"rules":{"limit_group":"cups"}`: "demo invalid-request, ebook invalid-request, kit invalid-request, mug invalid-request, nothing sku-not-found",
 		`"delta":-50`:                    "ebook sku-untracked, kit sku-has-components, mug below-reserved, nothing sku-not-found",
 		`"delta":5`:                      "ebook sku-untracked, kit sku-has-components, nothing sku-not-found",
 		`"sold_before":"$now"`:           "nothing sku-not-found",

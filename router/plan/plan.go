@@ -166,9 +166,10 @@ func (p *Plan) newPolicy() *api.PatchSKURequest {
 	return &settings
 }
 
-// ValidatePolicy checks that the fields of a complete policy do not contradict each other.
+// ValidatePolicy checks that the fields of a complete policy do not contradict each other. The rules are those of a PUT.
 func ValidatePolicy(settings *api.PatchSKURequest) []api.FieldError {
-	return append(settings.Validate(), settings.ValidateDraw()...)
+	put := api.PutSKURequest{PatchSKURequest: *settings}
+	return put.Validate()
 }
 
 func (p *Plan) applyParts() {
