@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"stockade/allocator"
+	"stockade/router"
 	"stockade/router/api"
 )
 
@@ -79,8 +80,25 @@ type definition struct {
 	// every interface.
 	summaryTemplateByOp map[string]string
 	remedyByOp          map[string]string
+	specialSummary      *specialSummary // It takes precedence over both fields if it applies.
 
 	hintByOp map[string]*api.Hint // The options that the detail refers to, by operation.
+}
+
+// specialSummary words the summary of a rejection that has a cause of its own, whichever operation meets it.
+type specialSummary struct {
+	appliesTo func(*router.Rejection, Origin) bool
+	template  string
+	remedy    string
+}
+
+// summaryFor returns the template and the remedy for the summary of a rejection.
+func (p *definition) summaryFor(r *router.Rejection, o Origin) (template, remedy string) {
+	if special := p.specialSummary; special != nil && special.appliesTo(r, o) {
+		return special.template, special.remedy
+	}
+	template = cmp.Or(p.summaryTemplateByOp[o.Op], p.summaryTemplateByOp[anyOp], p.detailTemplate)
+	return template, cmp.Or(p.remedyByOp[o.Op], p.remedyByOp[anyOp])
 }
 
 // anyOp is the key of the advice for operations that have no entry of their own.

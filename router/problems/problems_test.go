@@ -70,10 +70,11 @@ func TestEveryRejection(t *testing.T) {
 
 // TestPolicyChangesAdviseALowerSafetyStock covers the operations that can lack units only because of the safety stock.
 func TestPolicyChangesAdviseALowerSafetyStock(t *testing.T) {
+	const remedy = "Set a lower safety stock, or restock the SKU first."
 	rejection := &router.Rejection{Code: allocator.CodeTooFewAvailableToRemove, SKU: "demo", Requested: 3, Available: 2, IsForSafetyStock: true}
 	for _, op := range []string{"put_sku", "patch_sku", "import_skus", "change_skus"} {
-		if p := Describe(rejection, Origin{Op: op, WantsSummary: true}); !strings.HasSuffix(p.Summary, lowerSafetyStockRemedy) {
-			t.Errorf("the summary for %s is %q, want it to end with %q", op, p.Summary, lowerSafetyStockRemedy)
+		if p := Describe(rejection, Origin{Op: op, WantsSummary: true}); !strings.HasSuffix(p.Summary, remedy) {
+			t.Errorf("the summary for %s is %q, want it to end with %q", op, p.Summary, remedy)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"stockade/allocator"
+	"stockade/router"
 	"stockade/router/api"
 )
 
@@ -27,12 +28,9 @@ const (
 	reusedMovementKeyAdvice   = useNewKeyAdvice + " To correct the quantity of the original request, use /adjust for the difference."
 	badTokenSignatureDetail   = "The purchase token is not valid for this request. It is damaged, or was issued for another buyer, for another SKU or by another cluster. Create a token with this request's buyer_id."
 	rejectedPutKeyAdvice      = "If the request had an idempotency key, use a new key."
-	safetyStockTemplate       = "SKU {sku} has too few available units for this safety stock: {requested} more needed, {available} available."
-	lowerSafetyStockRemedy    = "Set a lower safety stock, or restock the SKU first."
 	skuChangedTemplate        = "SKU {sku} has changed since you read it."
 	skuChangedRemedy          = "Reload the SKU, and repeat your change on the new version."
 	skuExistsTemplate         = "SKU {sku} already exists and was not changed."
-	skuExistsRemedy           = "Choose another name, or edit the policy of the existing SKU."
 	unknownSKURemedy          = "Check the spelling (SKUs are case-sensitive), or create the SKU first."
 	untrackedSKURemedy        = "Omit this SKU from stock changes. To track its stock, delete the SKU and create it again."
 	oldCountRemedy            = "Count the units again, and submit the count within three days."
@@ -322,6 +320,11 @@ var rejectionDefinitions = []definition{
 			"put_sku": skuChangedRemedy, "patch_sku": skuChangedRemedy, "delete_sku": skuChangedRemedy,
 			"import_skus": "Import the file again.",
 		},
+		specialSummary: &specialSummary{
+			appliesTo: func(_ *router.Rejection, o Origin) bool { return o.CreateOnly },
+			template:  skuExistsTemplate,
+			remedy:    "Choose another name, or edit the policy of the existing SKU.",
+		},
 		adviceByOp: map[string]string{"put_sku": rejectedPutKeyAdvice},
 		Explanation: api.Explanation{
 			Status: http.StatusPreconditionFailed,
@@ -589,6 +592,11 @@ var rejectionDefinitions = []definition{
 		remedyByOp: map[string]string{
 			"delete_sku":  "Release the open reservations or wait until they end, restock or return any pre-orders, and report all shipments.",
 			"change_skus": "Use a smaller quantity. If you are recording lost units, select only this SKU, and choose to remove them even if too few are available.",
+		},
+		specialSummary: &specialSummary{
+			appliesTo: func(r *router.Rejection, _ Origin) bool { return r.IsForSafetyStock },
+			template:  "SKU {sku} has too few available units for this safety stock: {requested} more needed, {available} available.",
+			remedy:    "Set a lower safety stock, or restock the SKU first.",
 		},
 		adviceByOp: map[string]string{
 			anyOp:        "Use a smaller quantity, or pause the SKU and wait until its open reservations end.",

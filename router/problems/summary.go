@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"strings"
 
-	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/policy"
@@ -30,14 +29,7 @@ func withAdvice(p *api.Problem, advice string) *api.Problem {
 // summarizeRejection replaces the detail of a rejection with its summary, followed by the API's advice.
 func summarizeRejection(r *router.Rejection, o Origin, p *api.Problem) {
 	def := byResultCode[r.Code]
-	template := cmp.Or(def.summaryTemplateByOp[o.Op], def.summaryTemplateByOp[anyOp], def.detailTemplate)
-	remedy := cmp.Or(def.remedyByOp[o.Op], def.remedyByOp[anyOp])
-	switch {
-	case r.IsForSafetyStock:
-		template, remedy = safetyStockTemplate, lowerSafetyStockRemedy
-	case r.Code == allocator.CodePreconditionFailed && o.CreateOnly:
-		template, remedy = skuExistsTemplate, skuExistsRemedy
-	}
+	template, remedy := def.summaryFor(r, o)
 	p.Summary = expandTemplate(template, r, o.IDSalt, p)
 	if p.Summary == "" { // The rejection lacks a value.
 		p.Summary = cmp.Or(expandTemplate(def.summaryTemplateByOp[anyOp], r, o.IDSalt, p), def.Title+".")
