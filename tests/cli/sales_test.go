@@ -67,6 +67,24 @@ func TestStopSalesWithoutStatus(t *testing.T) {
 	}
 }
 
+func TestPauseOfMistypedSKUNamesOnlyTheMistake(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/bulk" {
+			fmt.Fprint(w, `{"done":true,"total":1,"refused":1,"reasons":[{"code":"sku-not-found","count":1,"sku":"mgu","detail":"No such SKU."}]}`)
+			return
+		}
+		http.Error(w, `{"status":404,"code":"sku-not-found","detail":"No such SKU."}`, http.StatusNotFound)
+	}))
+	defer node.Close()
+	for _, command := range []string{"sku pause mgu", "sku bulk mgu --pause"} {
+		got := runCLI(t, append(strings.Fields(command), "--yes", "--ops-url", node.URL)...)
+		output := got.Stdout + got.Stderr
+		if got.ExitCode != exitError || !strings.Contains(output, "No such SKU") || strings.Contains(output, problems.SalesMayContinue) {
+			t.Errorf("%s returned %+v, want the error without the advice for an outage", command, got)
+		}
+	}
+}
+
 func TestIncompleteStopSaysThatSalesMayContinue(t *testing.T) {
 	unavailable := func(detail string) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) {

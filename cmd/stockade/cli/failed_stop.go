@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
 
+	"stockade/cmd/stockade/admin"
 	"stockade/router/problems"
 )
 
@@ -22,10 +24,14 @@ func (e failedStopError) Error() string {
 
 func (e failedStopError) Unwrap() error { return e.cause }
 
-// WarnIfStopFailed makes the error of a stop or a pause say that sales may continue. It returns nil if err is nil.
+// WarnIfStopFailed makes the error of a stop or a pause say that sales may continue. It returns nil if err is nil, and
+// leaves the error for a mistyped command unchanged.
 func WarnIfStopFailed(err error) error {
 	if err == nil {
 		return nil
+	}
+	if p, isProblem := errors.AsType[*admin.Problem](err); isProblem && problems.IsTypingMistake(p.Code) {
+		return err
 	}
 	return failedStopError{err}
 }

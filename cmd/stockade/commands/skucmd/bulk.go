@@ -172,9 +172,11 @@ func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string, hasPre
 	return warnIfPauseFailed(body, err)
 }
 
-// warnIfPauseFailed makes the error of a bulk pause say that sales may continue. It returns other errors unchanged.
+// warnIfPauseFailed makes the error of a bulk pause say that sales may continue, unless the result already names the
+// SKUs to correct. It returns other errors unchanged.
 func warnIfPauseFailed(body *api.BulkRequest, err error) error {
-	if body.Paused != nil && *body.Paused {
+	_, isCompleted := errors.AsType[rejectedSKUsError](err)
+	if body.Paused != nil && *body.Paused && !isCompleted {
 		return cli.WarnIfStopFailed(err)
 	}
 	return err

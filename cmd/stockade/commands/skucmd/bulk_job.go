@@ -62,5 +62,9 @@ func runBulkJob(
 	if path == undoPath {
 		return outcome, fmt.Errorf("%d of %s %s not fully reverted", r.Refused, total, wording.ByCount(r.Refused, "was", "were"))
 	}
-	return outcome, fmt.Errorf("%d of %s %s rejected", r.Refused, total, wording.ByCount(r.Refused, "was", "were"))
+	err = fmt.Errorf("%d of %s %s rejected", r.Refused, total, wording.ByCount(r.Refused, "was", "were"))
+	return outcome, rejectedSKUsError{err}
 }
+
+// rejectedSKUsError is the error of a bulk change that the cluster has completed, apart from SKUs that it has rejected for good.
+type rejectedSKUsError struct{ error }
