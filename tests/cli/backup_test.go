@@ -15,12 +15,14 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/inspect"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
+	"stockade/router/api"
 	"stockade/tests/harness/apitest"
 )
 
@@ -127,7 +129,7 @@ func TestIncompleteBackupNeedsConsent(t *testing.T) {
 	defer isolated.Close()
 	dir := t.TempDir()
 	runCLI(t, "backup", dir, "--ops-url", isolated.URL).ExpectCodeAndStderr(t, exitError, "503")
-	const warning = "may lack writes since 2020-01-02T03:04:05Z"
+	warning := "may lack writes since " + cli.FormatLocalTime(api.TimeOf(header.TakenAt))
 	if r := runCLI(t, "backup", dir, "--allow-incomplete", "--ops-url", isolated.URL); r.ExitCode != exitOK || !strings.Contains(r.Stderr, warning) {
 		t.Errorf("--allow-incomplete exited with %d and printed %q, want success and a warning", r.ExitCode, r.Stderr)
 	}

@@ -7,8 +7,11 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"stockade/cmd/stockade/cli"
 	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
 )
 
 // TestAdvanceTimePrompt checks that the command shows every effect, and changes nothing without confirmation.
@@ -26,8 +29,9 @@ func TestAdvanceTimePrompt(t *testing.T) {
 	}))
 	defer node.Close()
 	got := declinePrompt(t, "cluster", "advance-time", "--ops-url", node.URL)
+	to := cli.FormatLocalTime(api.TimeOf(time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)))
 	for _, want := range []string{
-		"would move forward by 10m0s", "1 January 2027, 12:00:00 UTC", "Reservations that expire early: 1,200",
+		"would move forward by 10m0s", to, "Reservations that expire early: 1,200",
 		"offers that expire early: 2", "entries that expire early: 3", "sale opens: 4", "sale ends: 5", "all at once: 6",
 	} {
 		if !strings.Contains(got, want) {

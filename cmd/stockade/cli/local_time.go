@@ -14,6 +14,11 @@ const localTimeLayout = "2006-01-02 15:04:05 MST"
 // FormatLocalTime formats a time in the user's zone.
 func FormatLocalTime(at api.Time) string { return at.Time().Local().Format(localTimeLayout) }
 
+// FormatExactLocalTime is like FormatLocalTime with milliseconds, for a time that decides which changes a user must repeat.
+func FormatExactLocalTime(at api.Time) string {
+	return at.Time().Local().Format("2006-01-02 15:04:05.000 MST")
+}
+
 // wordOfMessage matches the next word of a message. A quoted value is one word. So is a SKU's name or a flag's value, together
 // with the word that introduces it.
 var wordOfMessage = regexp.MustCompile(`\(?"(?:[^"\\]|\\.)*"|(?:SKU |--[a-z-]+ )?\S+`)

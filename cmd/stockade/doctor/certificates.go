@@ -10,6 +10,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/internal/certs"
+	"stockade/router/api"
 	"stockade/router/diagnose"
 )
 
@@ -50,8 +51,8 @@ func checkCertificates(o *observations) (found []Finding) {
 			if time.Until(at) < diagnose.CertExpiryCritical {
 				level = LevelProblem
 			}
-			f := newFinding(level, renewalAdvice, "a certificate used by %s %s is valid only until %s UTC; TLS connections fail after that time",
-				p.role, p.id, at.UTC().Format(time.DateTime))
+			f := newFinding(level, renewalAdvice, "a certificate used by %s %s is valid only until %s; TLS connections fail after that time",
+				p.role, p.id, api.TimeOf(at))
 			found = append(found, f.withRemedy("StockadeCertificateEnds", renewalCommand))
 		}
 		if p.metrics.sum("stockade_certificate_ancestor_trusted") > 0 {

@@ -395,11 +395,11 @@ func checkTokens(o *observations) (found []Finding) {
 		if remaining >= diagnose.TokenExpiryWarning {
 			continue
 		}
-		message := "the API token %s expires at %s UTC, and its requests will then return 401"
+		message := "the API token %s expires at %s, and its requests will then return 401"
 		if remaining <= 0 {
-			message = "the API token %s expired at %s UTC, and its requests return 401"
+			message = "the API token %s expired at %s, and its requests return 401"
 		}
-		f := newFinding(levelWarning, "Renew the token, or revoke it if it is no longer needed", message, name, expiry.UTC().Format(time.DateTime))
+		f := newFinding(levelWarning, "Renew the token, or revoke it if it is no longer needed", message, name, api.TimeOf(expiry))
 		found = append(found, f.withRemedy("StockadeTokenExpires", "stockade token change "+name+" --valid-for 90d"))
 	}
 	return found

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/reentry/missing"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testfile"
@@ -298,7 +299,7 @@ func TestUnfitClusterIsNotChanged(t *testing.T) {
 		"not reported its return window": func(s *scenario) { s.status.ReturnsForSeconds = 0 },
 		"older than the return window":   func(s *scenario) { s.now = backupTime.AddDate(0, 0, 14) },
 
-		"another backup, which was taken at 2026-11-27T08:00:00.000Z or within the next hour": func(s *scenario) { s.Backup.BackupID++ },
+		"another backup, which was taken at " + cli.FormatLocalTime(api.TimeOf(backupTime.Add(-time.Hour))): func(s *scenario) { s.Backup.BackupID++ },
 	} {
 		s := soldOutDrop()
 		spoil(s)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/reentry/missing"
 	"stockade/raftfsm"
 	"stockade/router/api"
@@ -92,7 +93,7 @@ func checkCluster(status *api.Cluster, backup *raftfsm.BackupHeader) error {
 			"restore the backup into a new cluster of this release", status.ClusterID)
 	case !isSameBackup: // The cluster keeps only the backup's log time, which stands still while a shard is idle.
 		return fmt.Errorf("cluster %s was restored from another backup, which was taken at %s or within the next hour, "+
-			"so it may have some of these changes already: pass the file that you restored", status.ClusterID, status.RestoredBackupAt)
+			"so it may have some of these changes already: pass the file that you restored", status.ClusterID, cli.FormatLocalTime(status.RestoredBackupAt))
 	case status.SalesStatus == api.SalesRestoring:
 		return errors.New(`the restore has not completed: run "stockade restore" again`)
 	case status.SalesStopped == nil:

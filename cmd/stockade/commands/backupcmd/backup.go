@@ -128,7 +128,7 @@ func (b *backupCommand) run(cmd *cobra.Command, args []string) error {
 	for {
 		// The command does not end by itself, so no warning can wait for its end.
 		if err := cli.FlushWarnings(cmd, b.saveAndPrune(cmd)); err != nil && cmd.Context().Err() == nil {
-			fmt.Fprintf(cmd.ErrOrStderr(), "stockade: backup failed at %s: %v\n", time.Now().Format(time.RFC3339), err)
+			fmt.Fprintf(cmd.ErrOrStderr(), "stockade: backup failed at %s: %v\n", cli.FormatLocalTime(api.TimeOf(time.Now())), err)
 		}
 		select {
 		case <-tick.C:
@@ -239,7 +239,8 @@ func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (sa
 	}
 	defer download.close()
 	if download.backup.MayBeIncomplete {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the backup from %s may lack writes since %s.\n", node, download.backup.TakenAt.Format(time.RFC3339))
+		takenAt := cli.FormatLocalTime(api.TimeOf(download.backup.TakenAt))
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the backup from %s may lack writes since %s.\n", node, takenAt)
 	}
 	progressBar := cli.NewProgressReader(cmd, download)
 	defer progressBar.Clear()

@@ -58,7 +58,7 @@ func (s sourceEnd) show(w io.Writer) {
 	if s.EndsAt != 0 {
 		fmt.Fprintf(w, "The files end at %s, or later. If your own records have orders that were paid, shipped or returned\n"+
 			"from that time on, list them in another file. List only orders, because a stock change that the files also have would count twice.\n",
-			s.EndsAt)
+			cli.FormatExactLocalTime(s.EndsAt))
 	}
 	if s.MayLackNewShards {
 		fmt.Fprintln(w, "If you split the cluster after the backup, start that list at the split, because the files cannot show it.")
@@ -173,7 +173,9 @@ func showFirstItems[T any](w io.Writer, items []T, describe func(*T) string) {
 	}
 }
 
-func describeListedLine(l *missing.Listed) string { return l.Origin.String() + ": " + l.Description }
+func describeListedLine(l *missing.Listed) string {
+	return l.Origin.String() + ": " + cli.WithLocalTimes(l.Description)
+}
 
 var lineBreakEscaper = strings.NewReplacer("\n", `\n`, "\t", `\t`)
 

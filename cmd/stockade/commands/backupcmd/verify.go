@@ -14,6 +14,7 @@ import (
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/wording"
 	"stockade/raftfsm"
+	"stockade/router/api"
 	"stockade/router/diagnose"
 )
 
@@ -48,7 +49,7 @@ so you can run the command as a scheduled check.`,
 			takenAt, err := verify(cmd, args[0])
 			if err == nil && checksAge && time.Since(takenAt) > time.Duration(maxAge) {
 				return fmt.Errorf("the newest backup in %s is intact, but was taken at %s, more than %s ago: "+
-					"repair the backup job, or raise --max-age if the job runs less often", args[0], takenAt.Format(time.RFC3339), &maxAge)
+					"repair the backup job, or raise --max-age if the job runs less often", args[0], cli.FormatLocalTime(api.TimeOf(takenAt)), &maxAge)
 			}
 			return err
 		},
@@ -111,7 +112,7 @@ type verifiedBackup struct {
 // ShowSummary prints the summary of a verified backup.
 func ShowSummary(w io.Writer, backup *inspect.Backup) {
 	fmt.Fprintf(w, "status\tintact and balanced\n")
-	fmt.Fprintf(w, "taken at\t%s\n", backup.TakenAt.Format(time.RFC3339))
+	fmt.Fprintf(w, "taken at\t%s\n", cli.FormatLocalTime(api.TimeOf(backup.TakenAt)))
 	fmt.Fprintf(w, "cluster\t%s, version %s\n", backup.ClusterID, backup.StockadeVersion)
 	fmt.Fprintf(w, "SKUs\t%d, with %s\n", backup.SKUs, wording.Count(backup.OnHandUnits, "unit"))
 	fmt.Fprintf(w, "open reservations\t%d\n", backup.OpenReservations)

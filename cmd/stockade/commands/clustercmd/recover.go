@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +12,7 @@ import (
 	"stockade/cmd/stockade/inspect"
 	"stockade/internal/wording"
 	"stockade/raftfsm"
+	"stockade/router/api"
 	"stockade/shard/recovery"
 )
 
@@ -125,7 +125,7 @@ func showSurvivingData(w io.Writer, r *recovery.Recovery) {
 			fmt.Fprintln(w, "none\t-\t-\t-")
 			continue
 		}
-		entryTime := time.UnixMilli(int64(s.Newest.LogTime)).UTC().Format(time.RFC3339)
+		entryTime := cli.FormatLocalTime(api.Time(s.Newest.LogTime))
 		fmt.Fprintf(w, "%s\t%d\t%s\t%d\n", s.SourceNode, s.Newest.Index, entryTime, s.OmittedEntries())
 	}
 	if len(r.Damage) > 0 {

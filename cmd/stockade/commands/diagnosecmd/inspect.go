@@ -118,7 +118,7 @@ func showInspectedNode(w io.Writer, n *inspect.Node) {
 		fmt.Fprintf(w, "running\tas process %s; the write-ahead log was not read\n", n.LockHolderPID)
 	}
 	if c := n.Cluster; c != nil {
-		fmt.Fprintf(w, "cluster\t%s, formed %s\n", c.ID, c.FormedAt)
+		fmt.Fprintf(w, "cluster\t%s, formed %s\n", c.ID, cli.FormatLocalTime(c.FormedAt))
 		fmt.Fprintf(w, "format version\t%d\n", c.Format)
 		fmt.Fprintf(w, "shards\t%d with %s each\n", c.Shards, wording.Count(c.ReplicasPerShard, "replica"))
 		fmt.Fprintf(w, "retention period\t%v\n", time.Duration(c.RetentionSeconds)*time.Second)

@@ -267,7 +267,7 @@ func formatLastUse(cmd *cobra.Command, k *api.Token) string {
 	if k.LastUsedAt == 0 {
 		return "no use on record"
 	}
-	when := k.LastUsedAt.String()
+	when := cli.FormatLocalTime(k.LastUsedAt)
 	if now, err := cli.ServerTime(cmd); err == nil {
 		when = cli.FormatTimeAgo(k.LastUsedAt, now)
 	}
@@ -280,7 +280,7 @@ func showTokens(cmd *cobra.Command, w io.Writer, all *api.Tokens) {
 	for _, k := range all.Tokens {
 		ends := "never"
 		if k.ExpiresAt != 0 {
-			ends = k.ExpiresAt.String()
+			ends = cli.FormatLocalTime(k.ExpiresAt)
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s*\t%s\t%s\t%s\n", k.Name, k.Role, k.SKUPrefix, cli.FormatLimit(k.RequestsPerSecond), ends, formatLastUse(cmd, &k))
 	}
