@@ -13,7 +13,7 @@ import (
 	"stockade/router/api"
 )
 
-var update = flag.Bool("update", false, "rewrite the generated part of docs/errors.md")
+var update = flag.Bool("update", false, "rewrite the generated files")
 
 const (
 	docsPath = "../../docs/errors.md"

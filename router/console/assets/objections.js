@@ -1,5 +1,6 @@
 // @ts-check
 // The server's objections to a change. Each objection has a checkbox that overrides it. The console has no rules of its own.
+import {OVERRIDE_LABELS} from './override-labels.js';
 import {el} from './ui.js';
 
 /**
@@ -8,20 +9,6 @@ import {el} from './ui.js';
  * @property {string} detail
  * @property {{element: HTMLElement, contents: string}} [list] shows what an override covers.
  */
-
-const OVERRIDE_LABELS = new Map([
-  ['start-in-past', 'Use the past start anyway'],
-  ['interrupted-draw', 'Admit these buyers all at once'],
-  ['old-waitlist', 'Serve the old waitlist first'],
-  ['sold-units', 'Delete the sold units too'],
-  ['similar-limit-group', 'Create a separate limit group'],
-  ['may-be-counted', 'Add these units anyway'],
-  ['count-creates-sku', 'Create the unknown SKUs'],
-  ['similar-sku', 'Create separate SKUs'],
-  ['changed-since-export', 'Overwrite the current values with those in your file'],
-  ['emptied-start', 'Remove the start or the draw anyway'],
-  ['empties-catalog', 'Set the omitted SKUs to 0'],
-]);
 
 // describeOverride names an overridden objection by its checkbox. Without one, it returns the words of the code.
 export const describeOverride = (/** @type {string} */ code) =>

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"stockade/router/api"
+	"stockade/router/problems"
 )
 
 // operationNames contains the operations whose names in the API are not clear without explanation.
@@ -48,6 +49,7 @@ type detail struct {
 	SKUs       []string `json:"skus"`
 	MoreSKUs   int      `json:"more_skus"`
 
+	Allow         string           `json:"allow"` // The codes of the overridden objections, separated by commas.
 	AllowNegative bool             `json:"allow_negative"`
 	Import        bool             `json:"import"` // Only the undo of an import has this field.
 	Reasons       []api.BulkReason `json:"reasons"`
@@ -148,16 +150,31 @@ func RequestDetail(entry *api.Note) Fields {
 	if d.AllowNegative {
 		fields["shortfall"] = "allowed"
 	}
+	if d.Allow != "" {
+		fields[OverridesField] = describeOverrides(d.Allow)
+	}
 	if d.Import {
 		fields["undo"] = "of import " + fields["undo"]
 	}
 	if len(d.SKUs) > 0 { // A restore has the number of SKUs under the same name.
 		delete(fields, "skus")
 	}
-	for _, name := range []string{"refused", "reasons", "allow_negative", "import", "more_skus", ReplayMark} {
+	for _, name := range []string{"refused", "reasons", "allow", "allow_negative", "import", "more_skus", ReplayMark} {
 		delete(fields, name)
 	}
 	return fields
+}
+
+// OverridesField is the field of RequestDetail that lists the objections that a request has overridden.
+const OverridesField = "objections overridden:"
+
+// describeOverrides returns the console's words for a comma-separated list of objections.
+func describeOverrides(codes string) string {
+	var labels []string
+	for code := range strings.SplitSeq(codes, ",") {
+		labels = append(labels, problems.DescribeOverride(code))
+	}
+	return strings.Join(labels, " and ")
 }
 
 // formatErrorCodes returns a phrase such as " (insufficient-stock, sku-not-found)", or "" if there are no reasons.

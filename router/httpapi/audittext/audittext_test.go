@@ -13,3 +13,11 @@ func TestRequestDetailKeepsNumberOfSKUs(t *testing.T) {
 		t.Errorf("RequestDetail returned %q, want %q", got, want)
 	}
 }
+
+func TestRequestDetailNamesOverridesInWords(t *testing.T) {
+	entry := &api.Note{Operation: "patch_sku", Detail: []byte(`{"allow":"start-in-past,a-later-code"}`)}
+	want := "objections overridden: “Use the past start anyway” and a later code"
+	if got := RequestDetail(entry).String(); got != want {
+		t.Errorf("RequestDetail returned %q, want %q", got, want)
+	}
+}

@@ -131,7 +131,7 @@ func shortFields(object json.RawMessage) audittext.Fields {
 // shorten replaces each value that is too long for the table with an ellipsis, and returns fields.
 func shorten(fields audittext.Fields) audittext.Fields {
 	for name, value := range fields {
-		if len(value) > maxShownValueLength {
+		if len(value) > maxShownValueLength && name != audittext.OverridesField {
 			fields[name] = "…"
 		}
 	}
