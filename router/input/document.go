@@ -72,9 +72,15 @@ type fieldSchema struct {
 // schemaCache maps each reflect.Type that has been decoded to its *objectSchema.
 var schemaCache sync.Map
 
-// RegisterBodyType builds the schema of a body type in advance. It panics if constraints lacks one of the type's
-// fields, so that this mistake shows at startup.
-func RegisterBodyType(body reflect.Type) { schemaOf(body) }
+// routeBodyTypes has the body types of the route table, which the tests walk.
+var routeBodyTypes = make(map[reflect.Type]bool)
+
+// RegisterBodyType builds the schema of a route's body type in advance. It panics if constraints lacks one of the type's
+// fields, so that this mistake shows at startup. Call it only while packages are initialized.
+func RegisterBodyType(body reflect.Type) {
+	schemaOf(body)
+	routeBodyTypes[body] = true
+}
 
 // schemaOf returns the schema of a struct type. It panics if constraints lacks one of the type's fields.
 func schemaOf(t reflect.Type) *objectSchema {
@@ -93,8 +99,8 @@ func schemaOf(t reflect.Type) *objectSchema {
 		if !ok {
 			l, ok = constraints[name]
 		}
-		if !ok {
-			panic("constraints has no entry for " + name)
+		if !ok && needsConstraint(f.Type) {
+			panic(t.Name() + "." + name + ` has no limits: give it a range or choices in openapi.json, and run "go generate ./router/input"`)
 		}
 		schema := &fieldSchema{name: name, index: f.Index, required: options == "", constraint: l}
 		if f.Type.Kind() == reflect.Slice && f.Type.Elem().Kind() == reflect.Struct {
@@ -108,6 +114,14 @@ func schemaOf(t reflect.Type) *objectSchema {
 	}
 	schemaCache.Store(t, o)
 	return o
+}
+
+// needsConstraint reports whether a field of this type can have invalid values that the type alone does not define.
+func needsConstraint(t reflect.Type) bool {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	return t.Kind() != reflect.Bool && t != timeType
 }
 
 // validator is implemented by body types that have rules involving several fields.

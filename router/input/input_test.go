@@ -2,10 +2,8 @@ package input
 
 import (
 	"bytes"
-	"cmp"
 	stdjson "encoding/json"
 	"errors"
-	"fmt"
 	"os"
 	"reflect"
 	"slices"
@@ -31,49 +29,19 @@ var loadOpenAPI = sync.OnceValue(func() *openapitest.Document {
 	return doc
 })
 
-// TestOpenAPIHasTheLimits compares the constraints of body fields with the schemas in the OpenAPI document.
-func TestOpenAPIHasTheLimits(t *testing.T) {
-	for _, body := range requestBodyTypes {
-		kind := reflect.TypeOf(body)
-		checkLimits(t, schemaOf(kind), "/components/schemas/"+kind.Name())
-	}
-}
-
-func checkLimits(t *testing.T, o *objectSchema, pointer string) {
-	t.Helper()
-	_, pointer = loadOpenAPI().Resolve(pointer) // The schema may be a reference.
-	for _, f := range o.fields {
-		v, at := loadOpenAPI().Resolve(pointer + "/properties/" + f.name)
-		// Only cart lines have these fields.
-		if v == nil && slices.Contains([]string{"any_of", "split", "at_least"}, f.name) {
-			continue
-		}
-		schema, _ := v.(map[string]any)
-		limited := schema["pattern"] != nil || schema["enum"] != nil || f.constraint.max == 0 || f.name == "metadata" || f.name == "rules"
-		for _, bounds := range [][2]string{{"minimum", "maximum"}, {"minLength", "maxLength"}, {"minItems", "maxItems"}} {
-			if schema[bounds[1]] == nil {
-				continue
-			}
-			limited = true
-			if got := fmt.Sprint(cmp.Or(schema[bounds[0]], any(0)), " to ", schema[bounds[1]]); got != f.constraint.rangeText() {
-				t.Errorf("%s has the range %s in the code and %s in the document, want the same", at, f.constraint.rangeText(), got)
-			}
-		}
-		if !limited {
-			t.Errorf("%s has no limit in the document", at)
-		}
-		if f.itemSchema != nil {
-			checkLimits(t, f.itemSchema, at+"/items")
+// requestBodyTypes returns the body types of all routes, in the order of their names. It omits the empty body, and that of
+// the development clock, which the document does not have.
+func requestBodyTypes(t testing.TB) (types []reflect.Type) {
+	for body := range routeBodyTypes {
+		if body.PkgPath() == timeType.PkgPath() {
+			types = append(types, body)
 		}
 	}
-}
-
-// requestBodyTypes has a zero value of each body type that the tests cover.
-var requestBodyTypes = []any{
-	api.ReserveRequest{}, api.ReserveBatchRequest{}, api.ConfirmRequest{}, api.ExtendRequest{}, api.ExchangeRequest{}, api.ReturnRequest{}, api.ActionsRequest{}, api.PurchaseTokenRequest{},
-	api.PutSKURequest{}, api.PatchSKURequest{}, api.RestockRequest{}, api.AdjustRequest{}, api.PutTokenRequest{}, api.BulkRequest{}, api.UndoRequest{},
-	api.CancelShipmentRequest{}, api.ReenterRequest{}, api.ReentryStatus{}, api.StoredBackup{},
-	api.ReadsRequest{}, api.ReenterStockRequest{}, api.ReenterErasuresRequest{}, api.MovementsRequest{},
+	if len(types) == 0 {
+		t.Fatal("the route table has registered no body type")
+	}
+	slices.SortFunc(types, func(a, b reflect.Type) int { return strings.Compare(a.Name(), b.Name()) })
+	return types
 }
 
 // TestWholeNumbersWrittenAsFloats checks that 5.0 is accepted as 5, for languages that have only floating-point
@@ -123,9 +91,10 @@ func FuzzBodies(f *testing.F) {
 	} {
 		f.Add([]byte(seed))
 	}
+	types := requestBodyTypes(f)
 	f.Fuzz(func(t *testing.T, body []byte) {
-		for _, kind := range requestBodyTypes {
-			checkRead(t, reflect.TypeOf(kind), body)
+		for _, kind := range types {
+			checkRead(t, kind, body)
 		}
 	})
 }
@@ -135,7 +104,7 @@ func checkRead(t *testing.T, kind reflect.Type, body []byte) {
 	d := Decoder{IsMergePatch: kind.Name() == "PatchSKURequest"}
 	got, other := reflect.New(kind), reflect.New(kind)
 	perByte := uint64(bodyAllocPerByte)
-	if f := kind.Field(0).Name; f == "Reservations" || f == "Actions" {
+	if schemaOf(kind).fields[0].constraint.isBatch {
 		perByte = batchAllocPerByte
 	}
 	fuzzing.CheckAllocationBound(t, body, perByte, bodyAllocBase, func() { d.Read(body, got.Interface()) })

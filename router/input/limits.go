@@ -1,9 +1,9 @@
 package input
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"maps"
 	"path"
 	"slices"
 	"strconv"
@@ -12,11 +12,8 @@ import (
 	"unicode/utf8"
 
 	"stockade/allocator"
-	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/policy"
 	"stockade/router/stockfile"
-	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -25,21 +22,18 @@ import (
 const MaxBatchItems = 1000
 
 const (
-	maxQuantity   = int64(allocator.MaxQuantity)
 	maxTTLSeconds = int64(allocator.MaxTTL / 1000)
 	maxPageSize   = 1000 // maxPageSize keeps a page of SKUs below 1 MiB.
 	// maxIdempotencyKeyLen limits idempotency keys. It leaves room for a prefix before a UUID or ULID.
 	maxIdempotencyKeyLen = 128
 	maxBookInventory     = 1 << 50 // maxBookInventory exceeds any real book inventory.
-	maxBulkSKUs          = 100_000 // A bulk change can list about as many SKUs as fit into its body.
-	maxEventCursorLen    = 8192    // maxEventCursorLen is enough for the event cursor of a thousand shards.
+	maxSheetNameLen      = 128
+	maxSkipListLen       = 8192
 )
 
 // linesConstraint is the constraint for a list of lines. An order can repeat a SKU, so the list can be longer than
 // allocator.MaxLines. The router applies that limit after it has summed the lines.
 var linesConstraint = constraint{
-	min:         1,
-	max:         5 * allocator.MaxLines,
 	errorDetail: "at most " + strconv.Itoa(allocator.MaxLines) + " lines may remain after equal SKUs are summed",
 }
 
@@ -62,158 +56,83 @@ type constraint struct {
 	missingDetail    string // The error if this required field is missing. The default gives no advice.
 }
 
-// constraints has an entry for every body field and every parameter, by JSON name. An entry applies wherever the
-// name occurs, unless there is a more specific entry with the key "Type.name".
-var constraints = withPolicyFields(map[string]constraint{
-	"actions":          {min: 1, max: MaxBatchItems, isBatch: true},
-	"after":            {max: maxEventCursorLen},
-	"all":              {},
-	"allow_incomplete": boolConstraint,
-	"allow_negative":   {},
-	"allow_sold_out":   {},
-	"any_of":           {min: 1, max: allocator.MaxCandidates},
-	"at_least":         {min: 1, max: maxQuantity},
-	"back_at":          {},
-	"booked":           {min: -maxBookInventory, max: maxBookInventory, isValid: isNow, errorDetail: "must be now, or omitted", alternativeField: "counted_at"},
-	"buyer":            {isValid: isBuyerID, errorDetail: "must be text of 1 to " + strconv.Itoa(allocator.MaxBuyerIDLen) + " bytes"},
-	"buyer_id":         {min: 1, max: allocator.MaxBuyerIDLen},
-	"changes":          {min: 1, max: MaxBatchItems, isBatch: true},
-	"cluster":          boolConstraint,
-	"cluster_id":       {min: 1, max: allocator.MaxReferenceLen},
-	"code":             {min: 1, max: allocator.MaxReferenceLen},
-	"columns":          {isValid: isColumnList, errorDetail: "must be a list of FIELD=HEADING pairs, such as on_hand=Stock"},
-	"complete":         {},
-	"components":       {max: allocator.MaxCandidates},
-	"consistency":      oneOf("strong"),
-	"counted":          {min: 0, max: int64(allocator.MaxOnHand)},
-	"counted_at":       storedTimeConstraint,
-	"counts":           {min: 1, max: MaxBatchItems, isBatch: true},
-	"cursor":           {max: allocator.MaxReferenceLen},
-	"dates":            oneOf("dmy", "mdy"),
-	"decimal":          oneOf("point", "comma"),
-	"delete":           {},
-	"delivery":         {min: 1, max: allocator.MaxReferenceLen},
-	"delta":            {min: -maxQuantity, max: maxQuantity},
-	"disposition":      oneOf(api.DispositionResell, api.DispositionWriteOff),
-	"dry_run":          boolConstraint,
-	"empty":            oneOf("zero", "skip"),
-	"encoding":         {isValid: func(s string) bool { return stockfile.LookupEncoding(s) != nil }, errorDetail: "must be the name of an encoding, such as utf-8, windows-1250 or shift_jis"},
-	"ended":            boolConstraint,
-	"erasures":         {min: 1, max: MaxBatchItems, isBatch: true},
-	"existing":         oneOf("policy", "count", "policy,count", "count,policy"),
-	"expect":           {max: 1 << 32},
-	"expires_at":       {},
-	"filter":           {max: maxIdempotencyKeyLen, isValid: isFilter, errorDetail: "must be a comma-separated list of paused, sold_out, low, shortfall, opens, ends, limited, and tracked, each with an optional not_ prefix"},
-	"first_id":         {min: 1, max: allocator.MaxReferenceLen},
-	"from":             oneOf(api.FromUnshipped, api.FromShipped),
-	"full":             boolConstraint,
-	"gap":              {},
-	"happened_at":      arrivalConstraint,
-	"heading":          {isValid: isHeadingLineNumber, errorDetail: "must be a line number up to 1000, or 0 if the file has no heading row"},
-	"id":               {min: 1, max: allocator.MaxReferenceLen},
-	"idempotency_key":  {isValid: IsValidIdempotencyKey, errorDetail: InvalidIdempotencyKeyDetail},
-	"in_sequence":      {},
-	"instead_of":       linesConstraint,
-	"key":              {isValid: IsValidIdempotencyKey, errorDetail: InvalidIdempotencyKeyDetail},
-	"limit":            {isValid: isPageSize, errorDetail: "must be from 1 to " + strconv.Itoa(maxPageSize)},
-	"lines":            linesConstraint,
-	"Line.quantity":    {min: 0, max: maxQuantity},
-	"list_rejected":    boolConstraint,
-	"locations":        oneOf("all"),
-	"metadata":         {max: allocator.MaxMetadataLen},
-	"missing":          oneOf("zero"),
-	"movements":        {min: 1, max: MaxBatchItems, isBatch: true},
-	"node":             {min: 1, max: shardrpc.MaxNodeIDLen},
-	"older_than":       {isValid: isSeconds, errorDetail: "must be a whole number of seconds"},
-	"on_hand":          {min: -maxQuantity, max: maxQuantity},
-	"op": oneOf(api.ActionConfirm, api.ActionCancel, api.ActionExtend, api.ActionChange, api.ActionExchange,
-		api.ActionReturn, api.ActionShip, api.ActionCancelShipment),
-	"Movement.op":               oneOf(api.MovementRestock, api.MovementAdjust, api.MovementMove),
-	"ReenterStockChange.op":     oneOf(api.StockRestock, api.StockAdjust, api.StockPause),
-	"open":                      boolConstraint,
-	"opens_at":                  storedTimeConstraint,
-	"orders":                    {min: 1, max: MaxBatchItems, isBatch: true},
-	"paused":                    boolConstraint,
-	"plan":                      {max: maxIdempotencyKeyLen},
-	"preorders":                 oneOf("ready", "waiting"),
-	"prefix":                    {isValid: isSKUPrefix, errorDetail: invalidSKUDetail, isSKUName: true},
-	"quantity":                  {min: 1, max: maxQuantity},
-	"reads":                     {min: 1, max: MaxBatchItems, isBatch: true},
-	"reason":                    {min: 1, max: allocator.MaxReferenceLen},
-	"recount_shipped":           shipmentCutoffConstraint,
-	"reference":                 {min: 0, max: allocator.MaxReferenceLen},
-	"taken_at":                  {},
-	"devClockRequest.to":        {},
-	"SplitRequest.to":           {min: 2, max: allocator.MaxShards, missingDetail: MissingSplitSizeDetail},
-	"ReturnsForRequest.seconds": {min: 60, max: int64(allocator.MaxReturnWindow / 1000)},
-	"way_back_until":            {},
-	"without":                   {max: maxBulkSKUs},
-	"requests_per_second":       {min: 0, max: maxQuantity},
-	"reservations":              {min: 1, max: MaxBatchItems, isBatch: true},
-	"restock_sku":               {isValid: isSKU, errorDetail: invalidSKUDetail, isSKUName: true},
-	"revision":                  {min: 1, max: 1<<53 - 1},
-	"role":                      oneOf(clusterconfig.Roles...),
-	"rows":                      oneOf("add", "first"),
-	"rules":                     {max: allocator.MaxMetadataLen},
-	"same_day":                  oneOf("before", "after"),
-	"search":                    {max: allocator.MaxReferenceLen},
-	"separator":                 {isValid: isSeparator, errorDetail: "must be comma, semicolon, tab, spaces, or a single ASCII character"},
-	"sha256":                    {isValid: isSHA256, errorDetail: "must be the SHA-256 hash of the token, as 64 hexadecimal digits"},
-	"shard":                     {isValid: isShard, errorDetail: "must be a shard number"},
-	"sheet":                     {min: 1, max: maxIdempotencyKeyLen},
-	"show":                      oneOf("product"),
-	"similar":                   oneOf("existing"),
-	"since":                     {isValid: isTime, errorDetail: invalidTimeDetail},
-	"skip":                      {min: 1, max: maxEventCursorLen},
-	"sku":                       {isValid: isSKU, errorDetail: invalidSKUDetail, isSKUName: true},
-	"sku_prefix":                {isValid: isSKUPrefix, errorDetail: invalidSKUDetail, isSKUName: true},
-	"skus":                      {min: 1, max: MaxBatchItems},
-	"BulkRequest.skus":          {min: 1, max: maxBulkSKUs},
-	"shipped":                   shipmentCutoffConstraint,
-	"sold_before":               {},
-	"spelling":                  oneOf("any", "part"),
-	"split":                     {},
-	"step":                      {isValid: isHistoryStep, errorDetail: "must be from 1 to 3600 seconds"},
-	"strict":                    boolConstraint,
-	"sums":                      oneOf("skip", "goods"),
-	"to":                        {min: 1, max: shardrpc.MaxNodeIDLen},
-	"to_sku":                    {isValid: isSKU, errorDetail: invalidSKUDetail, isSKUName: true},
-	"token":                     {min: 1, max: shardrpc.MaxNodeIDLen},
-	"tokens":                    {min: 1, max: MaxBatchItems, isBatch: true},
-	"top":                       oneOf("rate"),
-	"tracked":                   {},
-	"ttl_seconds":               {min: 1, max: maxTTLSeconds},
-	"turns":                     {min: 1, max: MaxBatchItems, isBatch: true},
-	"until":                     {isValid: isTime, errorDetail: invalidTimeDetail},
-	"verbose":                   boolConstraint,
-	"wait_ms":                   {min: 0, max: int64(router.MaxWait / time.Millisecond)},
-	"with":                      oneOf("available", "total", "available,total"),
-	"within_limit_group":        {},
-	"allow":                     {isValid: isObjectionList, errorDetail: "must list codes of objections, separated by commas: " + strings.Join(api.ObjectionCodes(), ", ")},
-	"time_zone":                 {isValid: isTimeZone, errorDetail: invalidTimeZoneDetail},
-})
+//go:generate go run ./internal/generate ../httpapi/openapi.json documented_limits.go
 
-// withPolicyFields adds the constraints of a SKU's policy fields.
-func withPolicyFields(all map[string]constraint) map[string]constraint {
-	for _, f := range policy.Fields {
-		var c constraint
-		switch f.Kind {
-		case policy.Units, policy.Limit:
-			c.max = maxQuantity
-		case policy.Seconds:
-			c.max = cmp.Or(f.MaxSeconds, maxTTLSeconds)
-			if f.Default != nil { // The value 0 would be mistaken for an omitted field.
-				c.min = 1
-			}
-		case policy.Choice:
-			c = oneOf(f.ChoiceValues()...)
-		case policy.Group:
-			c = constraint{max: allocator.MaxLimitGroupLen, isValid: isLimitGroup}
-			c.errorDetail = "must be text of at most " + strconv.Itoa(allocator.MaxLimitGroupLen) + " bytes, without leading or trailing spaces"
+// constraints has the valid values of the body fields and the parameters, by JSON name. An entry applies wherever the
+// name occurs, unless there is a more specific entry with the key "Type.name". Booleans and times in bodies need no entry.
+var constraints = mergeConstraints(documentedConstraints, customConstraints)
+
+// mergeConstraints lets each custom constraint replace the documented one. It keeps the documented range, unless it has its own.
+func mergeConstraints(documented, custom map[string]constraint) map[string]constraint {
+	all := maps.Clone(documented)
+	for key, c := range custom {
+		if c.max == 0 {
+			c.min, c.max = documented[key].min, documented[key].max
 		}
-		all[f.Name] = c
+		all[key] = c
 	}
 	return all
+}
+
+// customConstraints has the rules that the OpenAPI document does not state as a range or a list of choices.
+var customConstraints = map[string]constraint{
+	"allow":           {isValid: isObjectionList, errorDetail: "must list codes of objections, separated by commas: " + strings.Join(api.ObjectionCodes(), ", ")},
+	"buyer":           {isValid: isBuyerID, errorDetail: "must be text of 1 to " + strconv.Itoa(allocator.MaxBuyerIDLen) + " bytes"},
+	"columns":         {isValid: isColumnList, errorDetail: "must be a list of FIELD=HEADING pairs, such as on_hand=Stock"},
+	"counted_at":      storedTimeConstraint,
+	"encoding":        {isValid: func(s string) bool { return stockfile.LookupEncoding(s) != nil }, errorDetail: "must be the name of an encoding, such as utf-8, windows-1250 or shift_jis"},
+	"filter":          {isValid: isFilter, errorDetail: "must be a comma-separated list of paused, sold_out, low, shortfall, opens, ends, limited, and tracked, each with an optional not_ prefix"},
+	"happened_at":     arrivalConstraint,
+	"heading":         {isValid: isHeadingLineNumber, errorDetail: "must be a line number up to 1000, or 0 if the file has no heading row"},
+	"idempotency_key": {isValid: IsValidIdempotencyKey, errorDetail: InvalidIdempotencyKeyDetail},
+	"key":             {isValid: IsValidIdempotencyKey, errorDetail: InvalidIdempotencyKeyDetail},
+	"limit":           {isValid: isPageSize, errorDetail: "must be from 1 to " + strconv.Itoa(maxPageSize)},
+	"limit_group":     {isValid: isLimitGroup, errorDetail: invalidLimitGroupDetail},
+	"older_than":      {isValid: isSeconds, errorDetail: "must be a whole number of seconds"},
+	"opens_at":        storedTimeConstraint,
+	"prefix":          {isValid: isSKUPrefix, errorDetail: invalidSKUDetail, isSKUName: true},
+	"recount_shipped": shipmentCutoffConstraint,
+	"restock_sku":     {isValid: isSKU, errorDetail: invalidSKUDetail, isSKUName: true},
+	"separator":       {isValid: isSeparator, errorDetail: "must be comma, semicolon, tab, spaces, or a single ASCII character"},
+	"sha256":          {isValid: isSHA256, errorDetail: "must be the SHA-256 hash of the token, as 64 hexadecimal digits"},
+	"shard":           {isValid: isShard, errorDetail: "must be a shard number"},
+	"shipped":         shipmentCutoffConstraint,
+	"since":           {isValid: isTime, errorDetail: invalidTimeDetail},
+	"sku":             {isValid: isSKU, errorDetail: invalidSKUDetail, isSKUName: true},
+	"sku_prefix":      {isValid: isSKUPrefix, errorDetail: invalidSKUDetail, isSKUName: true},
+	"step":            {isValid: isHistoryStep, errorDetail: "must be from 1 to 3600 seconds"},
+	"time_zone":       {isValid: isTimeZone, errorDetail: invalidTimeZoneDetail},
+	"to_sku":          {isValid: isSKU, errorDetail: invalidSKUDetail, isSKUName: true},
+	"until":           {isValid: isTime, errorDetail: invalidTimeDetail},
+
+	// These lists are batches.
+	"actions":      {isBatch: true},
+	"changes":      {isBatch: true},
+	"counts":       {isBatch: true},
+	"erasures":     {isBatch: true},
+	"movements":    {isBatch: true},
+	"orders":       {isBatch: true},
+	"reads":        {isBatch: true},
+	"reservations": {isBatch: true},
+	"tokens":       {isBatch: true},
+	"turns":        {isBatch: true},
+
+	// These errors give advice.
+	"instead_of":      linesConstraint,
+	"lines":           linesConstraint,
+	"SplitRequest.to": {missingDetail: MissingSplitSizeDetail},
+
+	// These ranges only bound the input. The handlers have the exact rules.
+	"booked": {min: -maxBookInventory, max: maxBookInventory, isValid: isNow, errorDetail: "must be now, or omitted", alternativeField: "counted_at"},
+	"code":   {min: 1, max: allocator.MaxReferenceLen},
+	"cursor": {max: allocator.MaxReferenceLen},
+	"sheet":  {min: 1, max: maxSheetNameLen},
+	"skip":   {min: 1, max: maxSkipListLen},
+	"token":  {min: 1, max: shardrpc.MaxNodeIDLen},
+
+	// JSON Schema cannot limit the size of an object.
+	"metadata": {max: allocator.MaxMetadataLen},
+	"rules":    {max: allocator.MaxMetadataLen},
 }
 
 // CheckParameter validates the value of a parameter. It returns the error detail, which is worded to follow the
@@ -270,6 +189,8 @@ func IsValidIdempotencyKey(s string) bool {
 }
 
 func isSKUPrefix(s string) bool { return s == "" || isSKU(strings.TrimRight(s, " ")) }
+
+var invalidLimitGroupDetail = "must be text of at most " + strconv.Itoa(allocator.MaxLimitGroupLen) + " bytes, without leading or trailing spaces"
 
 // isLimitGroup reports whether s is empty or a valid name of a limit group. The rules for SKU names apply, so that
 // two groups cannot have names that look the same.
@@ -339,14 +260,10 @@ var boolConstraint = constraint{
 func isNow(s string) bool { return s == "now" }
 
 // oneOf returns a constraint that accepts only the given words.
-func oneOf[T ~string](words ...T) constraint {
-	var listed []string
-	for _, word := range words {
-		listed = append(listed, string(word))
-	}
-	rule := "must be one of: " + strings.Join(listed, ", ")
+func oneOf(words ...string) constraint {
+	rule := "must be one of: " + strings.Join(words, ", ")
 	if len(words) == 1 {
-		rule = "must be " + listed[0] + ", or omitted"
+		rule = "must be " + words[0] + ", or omitted"
 	}
-	return constraint{isValid: func(s string) bool { return slices.Contains(words, T(s)) }, errorDetail: rule}
+	return constraint{isValid: func(s string) bool { return slices.Contains(words, s) }, errorDetail: rule}
 }
