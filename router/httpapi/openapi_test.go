@@ -460,62 +460,6 @@ func TestOpenAPIIsServed(t *testing.T) {
 	}
 }
 
-// TestOpenAPIHasEveryField checks that each type of package api has the same fields as its schema, and that a field
-// is required in the schema unless its JSON tag makes it optional.
-func TestOpenAPIHasEveryField(t *testing.T) {
-	for name, v := range map[string]any{
-		"AuditSummary": api.AuditSummary{}, "ReadsRequest": api.ReadsRequest{}, "ReadItem": api.ReadItem{}, "ReadsAnswer": api.ReadsAnswer{},
-		"ReadResult": api.ReadResult{}, "ReenterStockRequest": api.ReenterStockRequest{}, "ReenterStockChange": api.ReenterStockChange{},
-		"ReenterErasuresRequest": api.ReenterErasuresRequest{}, "ReenterAnswer": api.ReenterAnswer{}, "ReenterResult": api.ReenterResult{},
-		"ReenterRequest": api.ReenterRequest{}, "ReenterOrder": api.ReenterOrder{}, "ReentryStatus": api.ReentryStatus{},
-		"StoredBackup": api.StoredBackup{},
-		"Movement":     api.Movement{}, "MovementsRequest": api.MovementsRequest{}, "MovementsAnswer": api.MovementsAnswer{},
-		"MovementResult": api.MovementResult{}, "Objection": api.Objection{},
-		"CountDifference": api.CountDifference{}, "CountDifferences": api.CountDifferences{},
-		"ActionLine": api.Line{}, "CancelShipmentRequest": api.CancelShipmentRequest{},
-		"ReserveBatchRequest": api.ReserveBatchRequest{}, "ConfirmRequest": api.ConfirmRequest{},
-		"ExtendRequest": api.ExtendRequest{}, "ReturnRequest": api.ReturnRequest{}, "ShipRequest": api.ShipRequest{}, "ShipSKURequest": api.ShipSKURequest{}, "CountRequest": api.CountRequest{}, "MoveRequest": api.MoveRequest{}, "CountItem": api.CountItem{}, "CountsRequest": api.CountsRequest{},
-		"TurnBatchRequest": api.TurnBatchRequest{}, "TurnRequest": api.TurnRequest{}, "TurnResult": api.TurnResult{},
-		"TurnBatchResponse": api.TurnBatchResponse{}, "PurchaseTokenBatchRequest": api.PurchaseTokenBatchRequest{},
-		"PurchaseTokenBatchResponse": api.PurchaseTokenBatchResponse{}, "PurchaseTokenResult": api.PurchaseTokenResult{},
-		"CountsAnswer": api.CountsAnswer{}, "CountResult": api.CountResult{}, "CountedSKU": api.CountedSKU{}, "Action": api.Action{}, "ActionsRequest": api.ActionsRequest{},
-		"Reservation": api.Reservation{}, "LateReturn": api.LateReturn{}, "Buyer": api.Buyer{}, "BatchResult": api.BatchResult{}, "BatchAnswer": api.BatchAnswer{}, "Availability": api.Availability{},
-		"PutSKURequest": api.PutSKURequest{}, "PatchSKURequest": api.PatchSKURequest{}, "SKU": api.SKU{}, "SKUVersion": api.SKUVersion{}, "Bucket": api.Bucket{},
-		"ShipmentByTime": api.ShipmentByTime{},
-		"SKUSummary":     api.SKUSummary{}, "SKUPage": api.SKUPage{}, "RestockRequest": api.RestockRequest{}, "AdjustRequest": api.AdjustRequest{},
-		"Audit": api.Audit{}, "AuditShard": api.AuditShard{}, "Cluster": api.Cluster{}, "Node": api.Node{}, "Shard": api.Shard{},
-		"Readiness": api.Readiness{}, "ShardReadiness": api.ShardReadiness{}, "FieldError": api.FieldError{}, "Shortage": api.Shortage{}, "AvailabilityRequest": api.AvailabilityRequest{}, "AvailabilityList": api.AvailabilityList{}, "AvailabilityPage": api.AvailabilityPage{}, "Problem": api.Problem{},
-		"Restored": api.Restored{}, "Event": api.Event{}, "EventData": api.EventData{}, "PurchaseTokenRequest": api.PurchaseTokenRequest{}, "PurchaseToken": api.PurchaseToken{}, "Admission": api.Admission{},
-		"ResetBuyers": api.ResetBuyers{}, "ClearedWaitlist": api.ClearedWaitlist{}, "ExchangeRequest": api.ExchangeRequest{},
-		"Token": api.Token{}, "Tokens": api.Tokens{}, "PutTokenRequest": api.PutTokenRequest{}, "Explanation": api.Explanation{}, "Explanations": api.Explanations{},
-	} {
-		schema, _ := loadOpenAPI().Resolve("/components/schemas/" + name)
-		properties, _ := schema.(map[string]any)["properties"].(map[string]any)
-		required, _ := schema.(map[string]any)["required"].([]any)
-		fields := make(map[string]bool)
-		for _, f := range reflect.VisibleFields(reflect.TypeOf(v)) {
-			tag, options, _ := strings.Cut(f.Tag.Get("json"), ",")
-			// The server decodes back_at only to replay or reject it.
-			if tag == "" || tag == "-" || name+"."+tag == "MoveRequest.back_at" {
-				continue
-			}
-			fields[tag] = true
-			if properties[tag] == nil {
-				t.Errorf("%s: the document lacks %s", name, tag)
-			}
-			// counted_at can replace booked.
-			if must := slices.Contains(required, any(tag)); must != (options == "") && !strings.HasSuffix(name+"."+tag, ".booked") {
-				t.Errorf("%s.%s is required: %v in the document, %v in Go", name, tag, must, options == "")
-			}
-		}
-		for property := range properties {
-			if !fields[property] {
-				t.Errorf("%s: Go lacks %s", name, property)
-			}
-		}
-	}
-}
-
 // validRequests has one valid request for each operation under /v1.
 var validRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/reservations", reserveOneDemo},

@@ -18,24 +18,19 @@ import (
 	"stockade/router/stockfile"
 )
 
-// releasedHeadings fixes the order of an export's columns, because programs may read them by position. An import
+// columnOrder lists an export's columns. Append a new one, because programs may read them by position. An import
 // compares available and on_hand with their exported_ copies to find out whether someone has edited them.
-var releasedHeadings = strings.Fields(`
+var columnOrder = strings.Fields(`
 	sku available on_hand booked safety_stock backorder_limit low_at max_per_reservation max_per_buyer
 	default_ttl_seconds max_ttl_seconds late_confirm sale_starts_at sale_ends_at watch require_token buyer_required
 	components metadata expected_at limit_group max_hold_seconds name exported_at tracked exported_available
-	exported_on_hand draw_seconds`)
+	exported_on_hand draw_seconds exported_policy`)
 
-// ExportColumns lists the columns of an export: the released ones, any newer policy fields, and exported_policy. An
-// import can read all of them.
+// ExportColumns describes the columns of an export. An import can read all of them.
 var ExportColumns = func() (columns []xlsx.Column) {
 	const timeWidth = 29
 	textWidths := map[string]int{"sku": 24, "components": 24, "metadata": 40, "name": 40, "exported_at": timeWidth, "tracked": 0}
-	headings := releasedHeadings
 	for _, f := range policy.Fields {
-		if !slices.Contains(headings, f.Name) {
-			headings = append(headings, f.Name)
-		}
 		if f.Kind == policy.Time {
 			textWidths[f.Name] = timeWidth
 		} else if !f.Kind.IsNumber() {
@@ -43,7 +38,7 @@ var ExportColumns = func() (columns []xlsx.Column) {
 		}
 	}
 	textWidths[stockfile.ExportedPolicyField] = 0
-	for _, heading := range append(headings, stockfile.ExportedPolicyField) {
+	for _, heading := range columnOrder {
 		width, isText := textWidths[heading]
 		isMuted := strings.HasPrefix(heading, "exported_") || slices.Contains([]string{"available", "booked", "tracked"}, heading)
 		columns = append(columns, xlsx.Column{Heading: heading, Width: width, IsText: isText, IsMuted: isMuted})

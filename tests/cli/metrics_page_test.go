@@ -44,6 +44,9 @@ func TestMetricsPage(t *testing.T) {
 	maps.Copy(kinds, gatherMetricTypes(t, sinks))
 	for _, d := range append(metricDescriptions(registry), metricDescriptions(sinks)...) {
 		if m := parseDescription(t, d); strings.HasPrefix(m.name, "stockade_") {
+			if m.metricType(kinds) == "counter" && kinds[m.name] == "" && !slices.Contains(countersWithoutInitialSeries, m.name) {
+				t.Errorf("%s has no series in a new cluster: initialize it for every label value, so that its first change is seen", m.name)
+			}
 			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n", m.name, m.metricType(kinds), strings.Join(m.labels, ", "), m.help))
 		}
 	}
@@ -62,6 +65,11 @@ func TestMetricsPage(t *testing.T) {
 	if got, err := testutil.GatherAndCount(registry, "stockade_shard_elections_won_total"); err != nil || got != shards {
 		t.Errorf("%d shards have an election counter (error %v), want all %d", got, err, shards)
 	}
+}
+
+// countersWithoutInitialSeries lists the counters that get a series only with their first event, or only on a leader.
+var countersWithoutInitialSeries = []string{
+	"stockade_peer_refused_total", "stockade_shard_follower_alarms_total", "stockade_snapshots_sent_total", "stockade_tls_refused_total",
 }
 
 // startMetricsCluster starts a new three-node cluster that runs until the test ends.
