@@ -21,7 +21,7 @@ func FormatExactLocalTime(at api.Time) string {
 
 // wordOfMessage matches the next word of a message. A quoted value is one word. So is a SKU's name or a flag's value, together
 // with the word that introduces it.
-var wordOfMessage = regexp.MustCompile(`\(?"(?:[^"\\]|\\.)*"|(?:SKU |--[a-z-]+ )?\S+`)
+var wordOfMessage = regexp.MustCompile(`\(?"(?:[^"\\]|\\.)*"|(?:SKU |(?:--[a-z-]+ )+)?\S+`)
 
 // WithLocalTimes converts the times in a message of the server from the API's format to local time.
 func WithLocalTimes(message string) string { return WithTimesIn(message, nil) }

@@ -15,6 +15,7 @@ func TestWithLocalTimes(t *testing.T) {
 		"Shard 1 is unavailable (since LOCAL): no leader",
 		`Column sku is "UTC", or "a \" UTC b", but was LOCAL`,
 		"SKU UTC and lot-UTC and UTC-b were counted at LOCAL; run it with --happened-at UTC",
+		"adjust it with --allow-negative --happened-at UTC",
 	} {
 		sent := strings.NewReplacer("UTC", at.String(), "LOCAL", at.String()).Replace(message)
 		want := strings.NewReplacer("UTC", at.String(), "LOCAL", FormatLocalTime(at)).Replace(message)
