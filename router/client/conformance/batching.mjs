@@ -1,8 +1,8 @@
 // Starts concurrent calls on command, and reports their outcomes. README.md describes the protocol.
-import { readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { createInterface } from 'node:readline'
-import { runInNewContext } from 'node:vm'
+import { createContext } from 'node:vm'
+import { loadClient } from '../typescript/load-client.mjs'
+import library from '../typescript/stockade.cjs'
 
 /**
  * @typedef {{ id: number, method: string, with: Record<string, unknown> }} Call
@@ -10,9 +10,6 @@ import { runInNewContext } from 'node:vm'
  * @typedef {{ id: number, do: string, client: number, options: Options, calls: Call[] }} Command
  * @typedef {import('../typescript/stockade.cjs').Stockade} Stockade
  */
-
-const require = createRequire(import.meta.url)
-const libraryPath = require.resolve('../typescript/stockade.cjs')
 
 /** @type {Map<unknown, unknown>} The values that JSON cannot carry to the runner. */
 const placeholders = new Map([
@@ -34,22 +31,20 @@ function loadWithoutNode(userAgent) {
     'URLSearchParams', 'atob', 'btoa', 'clearInterval', 'clearTimeout', 'crypto', 'fetch', 'performance', 'queueMicrotask',
     'structuredClone',
   ]
-  const module = { exports: {} }
-  runInNewContext(readFileSync(libraryPath, 'utf8'), {
+  const context = createContext({
     ...Object.fromEntries(names.map((name) => [name, globalThis[name]])),
     // The timers of the web platform are numbers, without methods such as unref.
     setTimeout: (...given) => Number(setTimeout(...given)),
     setInterval: (...given) => Number(setInterval(...given)),
     navigator: { userAgent },
     ...(userAgent === 'Cloudflare-Workers' && { WebSocketPair: class {} }),
-    module,
   })
-  return module.exports
+  return loadClient({ context })
 }
 
 /** @type {(options: Options) => Stockade} */
 function open({ node, token, timeout_ms, batch, runtime }) {
-  const { Stockade } = runtime ? loadWithoutNode(runtime) : require(libraryPath)
+  const { Stockade } = runtime ? loadWithoutNode(runtime) : library
   return new Stockade(node, { token, timeout: timeout_ms, ...(!batch && { batch }) })
 }
 

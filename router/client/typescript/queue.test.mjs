@@ -1,22 +1,12 @@
 // Tests the queues of the client in virtual time, with a stub for fetch. To run the tests: node queue.test.mjs
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { test } from 'node:test'
 import { setImmediate as settle } from 'node:timers/promises'
-import { compileFunction } from 'node:vm'
+import { loadClient } from './load-client.mjs'
 
 /** @typedef {import('./stockade.cjs').Stockade} Stockade */
-/** @type {typeof import('./stockade.cjs').Stockade} */
-let Stockade = loadClient()
-
-/** Loads a new copy of the client. On Bun, the waits that earlier tests left open would count toward the limit of the process. */
-function loadClient() {
-  const require = createRequire(import.meta.url)
-  delete require.cache[require.resolve('./stockade.cjs')]
-  return require('./stockade.cjs').Stockade
-}
+let { Stockade } = loadClient()
 
 /**
  * @typedef {object} HeldRequest
@@ -47,7 +37,7 @@ class Runtime {
 
   /** @param {import('node:test').TestContext} context */
   constructor({ mock }) {
-    Stockade = loadClient()
+    Stockade = loadClient().Stockade // On Bun, the waits that earlier tests left open would count toward the limit of the process.
     mock.method(Date, 'now', () => this.#now)
     mock.method(performance, 'now', () => this.#now)
     mock.method(globalThis, 'setTimeout', (/** @type {(value: unknown) => void} */ callback, delay = 0, value = undefined) => {
@@ -689,25 +679,14 @@ test('only a rejection has no stack frames', async (context) => {
   assert.equal(Error.stackTraceLimit, limit, 'the limit for other errors')
 })
 
-/**
- * Loads the client in strict mode, as a bundler does, and replaces some of its globals.
- *
- * @type {(globals: Record<string, unknown>) => typeof import('./stockade.cjs')}
- */
-function loadBundledClient(globals) {
-  const source = readFileSync(new URL('./stockade.cjs', import.meta.url), 'utf8')
-  const module = { exports: {} }
-  compileFunction(`'use strict'; ${source}`, ['module', ...Object.keys(globals)])(module, ...Object.values(globals))
-  return module.exports
-}
-
 test('a call is rejected as usual if Error is frozen', async () => {
-  const { Stockade } = loadBundledClient({
+  const globals = {
     Error: Object.freeze(class extends Error {
       static stackTraceLimit = 10
     }),
     fetch: async () => Response.json(soldOut, { status: 409 }),
-  })
+  }
+  const { Stockade } = loadClient({ globals })
   await assert.rejects(new Stockade('stockade.invalid').reserve({ sku: 'demo' }), { kind: 'rejected', problem: soldOut, stack: stackFrame })
 })
 
@@ -723,7 +702,7 @@ test('a character can span the parts of a response', async ({ mock }) => {
 
 test('loading the client requests no random values, which edge runtimes forbid', ({ mock }) => {
   const getRandomValues = mock.fn((/** @type {Uint8Array} */ bytes) => crypto.getRandomValues(bytes))
-  const { Stockade, newKey } = loadBundledClient({ crypto: { getRandomValues } })
+  const { Stockade, newKey } = loadClient({ globals: { crypto: { getRandomValues } } })
   new Stockade('stockade.invalid')
   assert.equal(getRandomValues.mock.callCount(), 0, 'the number of requests before the first key')
   newKey()
@@ -731,7 +710,7 @@ test('loading the client requests no random values, which edge runtimes forbid',
 })
 
 test('keys are distinct UUIDs of version 7, also within a millisecond', ({ mock }) => {
-  const { newKey } = loadBundledClient({})
+  const { newKey } = loadClient()
   for (const [time, prefix] of [[0x0123456789ab, '01234567-89ab'], [0xf, '00000000-000f']]) {
     const now = mock.method(Date, 'now', () => time)
     const keys = Array.from({ length: 3_000 }, newKey) // They need several pools of random bytes.

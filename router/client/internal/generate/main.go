@@ -1,6 +1,6 @@
 // Command generate writes the methods and types of the TypeScript, Python and PHP clients from the OpenAPI document.
-// Each generated file has a template beside it, with the suffix ".tmpl". A template can include the other templates in
-// its directory. Run the command with "go generate ./router/client".
+// Each generated file has a template beside it, with the suffix ".tmpl".
+// Run the command with "go generate ./router/client".
 package main
 
 import (
@@ -16,11 +16,11 @@ import (
 // syntaxByGeneratedFile maps the path of each generated file, relative to the clients' directory, to the type syntax of
 // its language.
 var syntaxByGeneratedFile = map[string]typeSyntax{
-	"typescript/stockade.cjs":   {}, // JavaScript has no types.
-	"typescript/stockade.d.cts": typeScriptSyntax,
-	"python/stockade/api.py":    pythonSyntax,
-	"python/stockade/models.py": pythonSyntax,
-	"php/src/Stockade.php":      phpDocSyntax,
+	"typescript/src/operations.cjs": {}, // JavaScript has no types.
+	"typescript/stockade.d.cts":     typeScriptSyntax,
+	"python/stockade/api.py":        pythonSyntax,
+	"python/stockade/models.py":     pythonSyntax,
+	"php/src/Stockade.php":          phpDocSyntax,
 }
 
 func main() {
@@ -58,7 +58,7 @@ func renderFiles(specPath, clientsDir string) (map[string][]byte, error) {
 	for name, syntax := range syntaxByGeneratedFile {
 		path := filepath.Join(clientsDir, name)
 		tmpl := template.New(filepath.Base(path) + ".tmpl").Funcs(templateFuncs(api, syntax))
-		tmpl, err := tmpl.ParseFS(os.DirFS(filepath.Dir(path)), "*.tmpl")
+		tmpl, err := tmpl.ParseFiles(path + ".tmpl")
 		if err != nil {
 			return nil, err
 		}

@@ -1,6 +1,10 @@
 // A reservation with wait_ms needs a connection of its own, but only if its units are sold out. If the lane for waits is
 // full, the call therefore defers its wait until an ordinary attempt has been rejected. See router/client/DESIGN.md.
 
+/** @import { Call } from './calls.cjs' */
+/** @import { Ticket } from './lanes.cjs' */
+/** @import { ComposedRequest } from './requests.cjs' */
+
 /** A node rejects a longer wait_ms, and a wait for more lines if one of them has alternatives. */
 const maxWait = 30_000
 const maxWaitingLinesWithAlternatives = 32
@@ -37,3 +41,5 @@ const remainingWait = ({ deferredWaitEnd }) => (deferredWaitEnd ? Math.max(0, de
  */
 const hasMissedWait = ({ call: { start, end, wait, deferredWaitEnd }, queuedAt }, now) =>
   wait > 0 && (now >= (deferredWaitEnd ?? queuedAt + wait) || end - now < (end - start) * lastChanceShare)
+
+module.exports = { canDeferWait, hasMissedWait, remainingWait }

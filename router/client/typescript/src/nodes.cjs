@@ -1,3 +1,5 @@
+/** @import { Call } from './calls.cjs' */
+
 /** A node is neither preferred nor checked for recovery for this many milliseconds after a failed attempt. */
 const failureMemory = 60_000
 
@@ -91,3 +93,5 @@ class NodeSelector {
     return performance.now() - this.#lastFailure(node) < failureMemory
   }
 }
+
+module.exports = { NodeSelector }

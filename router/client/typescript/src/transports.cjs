@@ -1,6 +1,8 @@
 // A transport sends one HTTP request. The default is fetch, because applications mock it, wrap it and configure its
 // proxy, and no documented interface shows whether they have done so.
 
+const { causeOf, InvalidHeaderError, UnbuildableError } = require('./transport-errors.cjs')
+
 /**
  * @typedef {object} OutgoingRequest
  * @property {boolean} [isBackground] With node:http, the request does not keep the process alive.
@@ -20,12 +22,6 @@
  */
 
 /** @typedef {(url: string, request: OutgoingRequest) => Exchange} Transport */
-
-/** Reports that a request was not sent, because it cannot be built for its node. */
-class UnbuildableError extends Error {}
-
-/** Reports that a request cannot be built for any node. */
-class InvalidHeaderError extends UnbuildableError {}
 
 /** @type {(name: string) => Transport} */
 function transportNamed(name) {
@@ -259,3 +255,5 @@ function http1Options() {
 /** Returns undici's global dispatcher for a version of its interface, or undefined if there is none. */
 const globalDispatcher = (/** @type {number} */ version) =>
   Reflect.get(globalThis, Symbol.for(`undici.globalDispatcher.${version}`))
+
+module.exports = { openWithFetch, transportNamed }

@@ -1,5 +1,12 @@
 // Automatic batching combines the attempts of concurrent calls into batch requests. See docs/clients.md.
 
+const { conditionalActions, keylessActions } = require('./actions.cjs')
+const { hasFields, isProblem, isRejection, leavesUnknown, resultsOf } = require('./answers.cjs')
+
+/** @import { Answer, BatchResult } from './answers.cjs' */
+/** @import { Call } from './calls.cjs' */
+/** @import { CompleteResponse } from './transports.cjs' */
+
 /** This is twice the size of the other clients' batches, because fetch takes much CPU time for each request. */
 const maxBatchSize = 512
 const maxItemLines = 32
@@ -68,9 +75,6 @@ const batchableWrites = {
 
 const turnFields = ['sku', 'buyer_id']
 const tokenFields = ['sku', 'limit_group', 'buyer_id', 'allow_sold_out']
-
-/** These actions accept If-Match, which is the field revision in a batch. */
-const conditionalActions = ['confirm', 'change']
 
 // These values mean the same in a batch as in a header or path. For example, nodes remove quotes only from a header.
 const plainKey = /^[!#-~][!-~]{0,127}$/
@@ -301,3 +305,5 @@ const itemFailure = (status, problem, { requestId }) => {
 
 /** @type {(mayHaveTakenEffect: boolean) => Answer} */
 const resendAlone = (mayHaveTakenEffect) => ({ status: 0, resendAlone: true, mayHaveTakenEffect })
+
+module.exports = { Batcher, decodeItem, encodeItem, itemFailure, resendAlone }

@@ -1,10 +1,48 @@
-// Generated from openapi.json. Do not edit. To update, run: go generate ./router/client
-// This file is CommonJS so that both import and require can load it. The types and documentation are in stockade.d.cts.
-/** @import * as api from './stockade.cjs' */
+const {
+  answerOf,
+  hasFields,
+  isDeadRoute,
+  isOverload,
+  isRejection,
+  leavesUnknown,
+  parseDocument,
+  passesRecoveryCheck,
+  problemOf,
+  resultsOf,
+  showsService,
+} = require('./answers.cjs')
+const { itemsOf, requestOf } = require('./arguments.cjs')
+const { Batcher, decodeItem, encodeItem, itemFailure } = require('./batching.cjs')
+const { abortedAnswer, attemptTimedOut, attemptTimeout, backoff, expiredAnswer, isOverdue, slack, sleep } = require('./calls.cjs')
+const { failure, StockadeError } = require('./errors.cjs')
+const {
+  actionBatchLimits,
+  actionLimits,
+  crowdBatchLimits,
+  crowdLimits,
+  IdleConnections,
+  isAnswer,
+  Lane,
+  undeferrableWaitingLimits,
+  waitingLimits,
+} = require('./lanes.cjs')
+const { NodeSelector } = require('./nodes.cjs')
+const { compose, distributeFields } = require('./requests.cjs')
+const { hasRequestScopedIO } = require('./runtime.cjs')
+const { SharedReads } = require('./shared-reads.cjs')
+const { isSnapshotEvent, spoolSnapshot } = require('./spool.cjs')
+const { InvalidHeaderError, isCertificateError, UnbuildableError, UnresponsiveError } = require('./transport-errors.cjs')
+const { openWithFetch, transportNamed } = require('./transports.cjs')
+const { canDeferWait, remainingWait } = require('./waits.cjs')
 
-/** The deadline of one attempt, and the extra time for its response to arrive, in milliseconds. */
-const attemptTime = 2_000
-const slack = 500
+/** @import * as api from '../stockade.cjs' */
+/** @import { Answer } from './answers.cjs' */
+/** @import { PostBatch, QueuedItem } from './batching.cjs' */
+/** @import { Call, Operation } from './calls.cjs' */
+/** @import { SendAttempt, Turn } from './lanes.cjs' */
+/** @import { ComposedRequest } from './requests.cjs' */
+/** @import { CompleteResponse, Exchange, OutgoingRequest } from './transports.cjs' */
+
 /** The part of the slack that a call can use for retries after it has lost time on an unresponsive node. */
 const failoverGrace = 400
 /** Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead. */
@@ -27,80 +65,6 @@ const probePath = '/problems/overloaded'
 /** Unlike a probe, this read fails at a node that cannot reach the leaders. The SKU need not exist. */
 const recoveryCheckPath = '/v1/skus/stockade-probe/availability?consistency=strong'
 
-/**
- * @typedef {object} Operation An operation of the API, as openapi.json declares it.
- * @property {string} method
- * @property {string} path
- * @property {string} [subject] The first parameter of the path, which a caller can pass before the options.
- * @property {Shape} shape
- * @property {boolean} [isKeyed] Whether the operation takes an idempotency key.
- * @property {string[]} [query] The fields that go into the query of a request with a body.
- * @property {'read' | 'demand' | 'action' | 'internal'} requestClass
- * @property {string[] | null} fields The fields that identify a response or a batch's value, or null if there is no content.
- */
-
-/**
- * @typedef {object} Answer The response of a node, or the reason why there is none.
- * @property {number} status
- * @property {unknown} [body]
- * @property {string} [text]
- * @property {api.Problem} [problem] The problem of an item in a batch, which is already decoded and needs no text.
- * @property {string} [node]
- * @property {number} [retryAfter]
- * @property {string} [requestId]
- * @property {unknown} [cause]
- * @property {boolean} [unresponsive] Whether the attempt was abandoned because the node is unresponsive.
- * @property {boolean} [unbuildable] Whether the request cannot be built for any node.
- * @property {boolean} [expired] Whether the attempt was never sent, because the call had timed out or was aborted.
- * @property {boolean} [resendAlone] Whether the call needs a request of its own, because a shared one could not serve it.
- * @property {boolean} [resendWithoutWait] Whether the attempt was never sent, and the call must continue without wait_ms.
- * @property {boolean} [mayHaveTakenEffect] With resendAlone, whether the batch may have executed the call.
- */
-
-/**
- * @typedef {object} Call The retry state of one call. Times are in milliseconds.
- * @property {Operation} operation
- * @property {ComposedRequest | undefined} [request] A call with an item has none until it needs a request of its own.
- * @property {number} start
- * @property {number} [serial] It orders the calls of a client, many of which can start in one millisecond.
- * @property {number} end The deadline of the call.
- * @property {number} wait How long a request may wait for units.
- * @property {number | undefined} [deferredWaitEnd] When the wait ends, if the call has first tried to do without it.
- * @property {number} grace The time beyond the deadline that retries can use.
- * @property {number} retries
- * @property {boolean} [isRead] Whether the class of the call is read, whatever its method.
- * @property {boolean} [isSheddable] Whether the call is a read or new demand, which yield to the calls of buyers who have units.
- * @property {boolean} [mayHaveTakenEffect] Whether an earlier attempt has an unknown outcome.
- * @property {string} node The node of the latest attempt.
- * @property {number} [sentAt] When the latest attempt started, on the clock of performance.now.
- * @property {boolean} [hasExcusedNode] Whether the call has stayed with a busy node after an error response other than overload.
- * @property {Set<string>} [deadRoutes] The nodes at which a proxy has returned 404.
- * @property {QueuedItem | undefined} [item] It is defined while the attempts of the call can join a batch.
- * @property {string | undefined} [sharedURL] It is defined while the attempts of the call can share a read.
- * @property {AbortSignal | undefined} [signal] The caller's signal. Such a call never joins a batch.
- */
-
-/**
- * @typedef {object} ComposedRequest The HTTP request of a call, for any node.
- * @property {string} url
- * @property {Record<string, string>} headers
- * @property {number} wait
- * @property {string} [body]
- */
-
-/** @typedef {Partial<api.ReserveBatchItem & Pick<api.Action, 'op'>>} BatchItem The fields that the client reads. */
-/** @typedef {Record<string, unknown> & { status?: number, replayed?: boolean, problem?: object }} BatchResult */
-
-class StockadeError extends Error {
-  /** @override */
-  name = 'StockadeError'
-  /** @type {api.ErrorKind} */
-  kind = 'invalid'
-  unknown = false
-}
-
-class UnresponsiveError extends Error {}
-
 /** Sends requests, and retries them according to the API's retry rules. */
 class Client {
   #nodes
@@ -116,9 +80,9 @@ class Client {
   #startedCalls = 0
   #idleConnections = new IdleConnections()
   #lanes
-  /** @type {Batcher | undefined} */
+  /** @type {InstanceType<typeof Batcher> | undefined} */
   #batcher
-  /** @type {SharedReads | undefined} */
+  /** @type {InstanceType<typeof SharedReads> | undefined} */
   #sharedReads
 
   /**
@@ -344,7 +308,7 @@ class Client {
     return this.#laneOf(call).enqueue(call)
   }
 
-  /** @type {(call: Call) => Lane} */
+  /** @type {(call: Call) => InstanceType<typeof Lane>} */
   #laneOf({ item, request, wait, isSheddable }) {
     if (item) return this.#lanes[item.kind]
     if (wait > 0 && this.#lanes.waiting.isAtLimit() && !(request && canDeferWait(request))) return this.#lanes.undeferrableWaiting
@@ -659,40 +623,6 @@ class Client {
   }
 }
 
-{{template "arguments.cjs.tmpl" .}}
-{{template "keys.cjs.tmpl"}}
-{{template "nodes.cjs.tmpl"}}
-{{template "transports.cjs.tmpl"}}
-{{template "spool.cjs.tmpl"}}
-{{template "queue-policy.cjs.tmpl"}}
-{{template "lanes.cjs.tmpl"}}
-{{template "waits.cjs.tmpl"}}
-{{template "batching.cjs.tmpl"}}
-{{template "shared-reads.cjs.tmpl"}}
-/** @satisfies {Record<string, Operation>} */
-const operations = {
-{{- range .Operations}}
-  {{camel .ID}}: { method: '{{.Method}}', path: '{{.Path}}', {{with .Subject}}subject: '{{.Name}}', {{end}}shape: shapes.{{camel .ID}}, {{if .HasIdempotencyKey}}isKeyed: true, {{end}}{{with .QueryFields}}query: {{list "'" .}}, {{end}}requestClass: '{{.Class}}', fields: {{if .Response}}{{list "'" .ResponseFields}}{{else}}null{{end}} },
-{{- end}}
-}
-
-class Stockade extends Client {
-{{- range .Operations}}
-  /** @param {unknown[]} given */
-  {{camel .ID}}(...given) {
-{{- if .Batch}}
-    return this.sendBatch(operations.{{camel .ID}}, { itemsField: '{{.ItemsField}}', resultField: '{{.Batch.ResultField}}' }, given)
-{{- else}}
-    return this.{{if .Stream}}follow{{else}}send{{end}}(operations.{{camel .ID}}, given)
-{{- end}}
-  }
-{{end}}
-  /** @param {api.EventsRequest} request */
-  async *watch(request = {}) {
-    for await (const event of this.events(request)) if (event.type) yield event
-  }
-}
-
 /**
  * Returns the request with which a call is sent alone.
  *
@@ -715,342 +645,4 @@ const leaveBatches = (call) => {
   if (call.operation.method === 'GET') call.sharedURL = url
 }
 
-/**
- * Returns the results in a batch response. The list is empty unless the response has one result for each item.
- *
- * @type {(answer: Answer, count: number) => BatchResult[]}
- */
-const resultsOf = (answer, count) => {
-  const { results } = Object(answer.body)
-  return Array.isArray(results) && results.length === count ? results : []
-}
-
-/**
- * Returns the time that a node gets for an attempt that starts now.
- *
- * @type {(call: Call, now: number) => number}
- */
-const attemptTimeout = ({ end, grace, wait }, now) => Math.max(1, Math.min(end + grace - now, attemptTime + wait, 30_000))
-
-/** @type {(call: Call, now: number) => boolean} */
-const isOverdue = ({ end, grace }, now) => now >= end + grace
-
-/** @type {(response: CompleteResponse, responseFields: string[] | null) => Answer} */
-const answerOf = ({ status, ok, headers, text }, responseFields) => {
-  if (status === 204 && !responseFields?.length) return { status, body: undefined }
-  const body = ok && responseFields && parseDocument(text, responseFields)
-  const requestId = headers.get('Request-Id') ?? undefined
-  if (body) return { status, body, text, requestId }
-  return { status, text, requestId, retryAfter: Number(headers.get('Retry-After')) }
-}
-
-const attemptTimedOut = () => new DOMException('the attempt timed out', 'TimeoutError')
-
-/** @type {(call: Call, when: string) => Answer} */
-const expiredAnswer = ({ node }, when) => ({ status: 0, node, cause: new Error(`the call timed out ${when}`), expired: true })
-
-/** @type {(call: Call) => Answer} */
-const expiredInQueue = (call) => expiredAnswer(call, 'in the queue of the client, because earlier requests have not finished')
-
-/** @type {(call: Call) => Answer} */
-const abortedAnswer = ({ node, signal }) => ({ status: 0, node, cause: signal?.reason, expired: true })
-
-/** The statuses with which a node asks for a retry of a request that it did not execute. */
-const retryLaterStatuses = [408, 429, 503]
-
-/** @type {(answer: Answer) => boolean} */
-const isOverload = (answer) => answer.status === 429 || problemOf(answer)?.code === 'overloaded'
-
-/**
- * Reports whether a response shows that its node serves calls. A batch has status 200 even if no item reached a leader.
- *
- * @type {(url: string, response: CompleteResponse) => boolean}
- */
-const showsService = (url, { ok, status, text }) =>
-  url.endsWith('/batch') ? ok && /"status":(20[01]|409)\b/.test(text) : ok || status === 409
-
-/** @type {(answer: Answer) => boolean} */
-const isRejection = ({ status, unbuildable }) => unbuildable || (status >= 300 && status < 500 && !retryLaterStatuses.includes(status))
-
-/**
- * Reports whether a proxy has responded with 404, as some do for an address without a working backend.
- *
- * @type {(answer: Answer) => boolean}
- */
-const isDeadRoute = (answer) => answer.status === 404 && !problemOf(answer)
-
-/**
- * Reports whether Stockade itself has served or rejected a recovery check. A proxy's response proves nothing.
- *
- * @type {(response: CompleteResponse) => boolean}
- */
-const passesRecoveryCheck = ({ status, text }) =>
-  status === 200 ? Boolean(parseDocument(text, ['sku', 'status'])) : isRejection({ status }) && Boolean(problemOf({ status, text }))
-
-/**
- * Reports whether the outcome of a write is unknown after a failed attempt, given whether it was unknown before.
- *
- * @type {(operation: Operation, answer: Answer, unknownBefore: boolean) => boolean}
- */
-const leavesUnknown = (operation, answer, unknownBefore) => {
-  if (answer.expired || (answer.cause && unsent(answer.cause))) return unknownBefore
-  if (!problemOf(answer)) return true // A proxy may have forwarded the request despite its error.
-  if (retryLaterStatuses.includes(answer.status)) return unknownBefore
-  if (!isRejection(answer)) return true
-  // A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
-  return unknownBefore && ([401, 403].includes(answer.status) || mayRejectRetry(operation))
-}
-
-/**
- * Reports whether a success can cause the rejection of its retry, because the cluster may store no key for it.
- *
- * @type {(operation: Operation) => boolean}
- */
-const mayRejectRetry = ({ method, path }) => ['PATCH', 'DELETE'].includes(method) || path.endsWith('/resume')
-
-const headerFields = { key: 'Idempotency-Key', if_match: 'If-Match', if_none_match: 'If-None-Match' }
-
-/**
- * Builds the HTTP request of a call.
- *
- * @param {string} method
- * @param {string} path
- * @param {object} request
- * @param {Operation['query']} [query]
- */
-function compose(method, path, request, query) {
-  const fields = JSON.parse(JSON.stringify({ ...request, signal: undefined })) // This drops undefined fields.
-  return distributeFields(method, path, fields, query)
-}
-
-/**
- * Distributes the fields of a request over the path, the query, the headers and the body.
- *
- * @param {string} method
- * @param {string} path
- * @param {Record<string, unknown>} rest The fields, which this function modifies.
- * @param {Operation['query']} [query]
- */
-function distributeFields(method, path, rest, query) {
-  /** @param {string} name */
-  const take = (name) => {
-    const text = textOf(name, name in rest ? rest[name] : '')
-    delete rest[name]
-    return text
-  }
-  let url = path.replace(/{(\w+)}/g, (_, name) => segment(name, take(name)))
-  /** @type {Record<string, string>} */
-  const headers = {}
-  if (method === 'GET') return { url: url + takeQuery(rest, Object.keys(rest), (_, value) => String(value)), headers, wait: 0 }
-  if (query) url += takeQuery(rest, query, (name, value) => (typeof value === 'boolean' ? String(value) : textOf(name, value)))
-  headers['Content-Type'] = 'application/json'
-  for (const [name, header] of Object.entries(headerFields)) if (name in rest) headers[header] = headerValue(take(name))
-  return { url, headers, wait: Number(rest.wait_ms ?? 0), body: JSON.stringify(rest) }
-}
-
-/**
- * Removes fields from a request, and encodes them as a query. It omits null, which a node would take for the text
- * "null", such as a buyer of that name.
- *
- * @type {(rest: Record<string, unknown>, names: string[], format: typeof textOf) => string}
- */
-function takeQuery(rest, names, format) {
-  const query = new URLSearchParams()
-  for (const name of names) {
-    const value = rest[name] ?? null
-    if (value !== null) query.set(name, format(name, value))
-    delete rest[name]
-  }
-  const text = query.toString()
-  return text && `?${text}`
-}
-
-/** Converts a value as fetch does, so that a key means the same with each transport. */
-const headerValue = (/** @type {string} */ value) => value.replace(/^[\t\n\r ]+|[\t\n\r ]+$/g, '')
-
-/**
- * Encodes a path segment. SKU names that a proxy might change are encoded in base64url.
- *
- * @param {string} name
- * @param {string} value
- */
-function segment(name, value) {
-  if (value === '') throw new TypeError(`${name} is required`)
-  if (name === 'sku' && !/^(?!\.+$)[\w.:-]+$/.test(value)) {
-    return `~${base64(new TextEncoder().encode(value)).replaceAll('+', '-').replaceAll('/', '_')}`
-  }
-  if (/^\.+$/.test(value)) throw new TypeError(`invalid ${name} '${value}': it must not consist only of dots`) // It would change the path.
-  return encodeURIComponent(value)
-}
-
-/**
- * Parses a JSON object that has the given fields. Returns undefined for any other text, such as the login page of
- * a proxy.
- *
- * @type {(text: string, fields: string[]) => object | undefined}
- */
-const parseDocument = (text, fields) => {
-  try {
-    const parsed = JSON.parse(text)
-    return hasFields(parsed, fields) ? parsed : undefined
-  } catch {
-    return undefined
-  }
-}
-
-/** @type {(value: unknown, fields: string[]) => boolean} */
-const hasFields = (value, fields) =>
-  typeof value === 'object' && value !== null && fields.every((field) => field in value)
-
-/** @type {(value: unknown, status: number) => value is api.Problem} */
-function isProblem(value, status) {
-  const document = Object(value)
-  return document.status === status && typeof document.code === 'string' && typeof document.detail === 'string'
-}
-
-/**
- * Returns the problem document of a response, or undefined if the body is empty or comes from a proxy.
- *
- * @type {(answer: Answer) => api.Problem | undefined}
- */
-const problemOf = ({ status, text, problem }) => {
-  if (problem) return problem
-  const document = text && parseDocument(text, [])
-  return isProblem(document, status) ? document : undefined
-}
-
-/**
- * Classifies a failed call. The result is 'rejected' only if Stockade says so, so a gateway's error never is.
- *
- * @type {(stated: string | undefined, unknown: boolean, retryable: boolean) => api.ErrorKind}
- */
-const errorKind = (stated, unknown, retryable) => {
-  const isKindKnown = stated === 'rejected' || stated === 'temporary' || stated === 'unknown'
-  if (stated === 'invalid' || (!isKindKnown && !retryable)) return 'invalid'
-  if (unknown) return 'unknown'
-  return stated === 'rejected' ? 'rejected' : 'temporary' // A read has no unknown outcome.
-}
-
-/** @type {(answer: Answer, fields?: { unknown?: boolean, key?: string }) => api.StockadeError} */
-const failure = (answer, fields = {}) => {
-  const { cause, requestId } = answer
-  const problem = problemOf(answer)
-  const reason = problem ? `${problem.code}: ${problem.detail}` : describeFailure(answer)
-  const again = fields.unknown && fields.key ? `; outcome unknown: retry with idempotency key ${fields.key}` : ''
-  const unknown = fields.unknown ?? false
-  // A call is not invalid if one of its earlier attempts could be built.
-  const kind = errorKind(problem?.kind, unknown, answer.unbuildable ? unknown : !isRejection(answer))
-  const createError = () => new StockadeError(reason + again, { cause })
-  const error = kind === 'rejected' ? withoutStackFrames(createError) : createError()
-  return Object.assign(error, { kind, code: problem?.code, problem, requestId }, fields)
-}
-
-/**
- * Creates an error whose stack has no frames. Most calls of a flash sale are rejected, and capturing the frames would take a
- * quarter of their CPU time. The error keeps its frames if the application has frozen Error, and on Bun, where it would
- * have no stack at all.
- *
- * @type {(createError: () => StockadeError) => StockadeError}
- */
-function withoutStackFrames(createError) {
-  const limit = Error.stackTraceLimit
-  if (bun || typeof limit !== 'number' || !Reflect.set(Error, 'stackTraceLimit', 0)) return createError()
-  try {
-    return createError()
-  } finally {
-    Error.stackTraceLimit = limit
-  }
-}
-
-/**
- * Describes a failed attempt that has no problem document.
- *
- * @type {(answer: Answer) => string}
- */
-const describeFailure = ({ status, text = '', node, cause }) => {
-  if (status >= 300 && status < 400) return 'unexpected redirect: the client follows no redirects, so use the final address'
-  if (status) return `unexpected response with HTTP status ${status}: ${text.slice(0, 200)}`
-  if (cause instanceof UnbuildableError) return `cannot build a request for ${node}: ${cause.message}`
-  return `no response from ${node}: ${why(cause)}`
-}
-
-/** @type {(error: unknown) => { message?: string, code?: string }} */
-const causeOf = (error) => Object(Object(error).cause) // The error from fetch has the details in its cause.
-
-/** @type {(error: unknown) => string} */
-const why = (error) => causeOf(error).message || causeOf(error).code || String(error)
-
-/** @type {(error: unknown) => boolean} */
-const isCertificateError = (error) =>
-  /^(CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|INVALID_(CA|PURPOSE)$|ERR_TLS_CERT_ALTNAME_)/.test(causeOf(error).code ?? '')
-
-/**
- * Reports whether the request could not be built, or the platform says that the connection could not be established.
- *
- * @type {(error: unknown) => boolean}
- */
-const unsent = (error) =>
-  error instanceof UnbuildableError ||
-  isCertificateError(error) ||
-  /before secure TLS connection was established/.test(causeOf(error).message ?? '') || // A starting router does that.
-  /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(causeOf(error).code ?? '')
-
-/** @type {(attempt: number) => number} */
-const backoff = (attempt) => Math.random() * Math.min(1000, 20 * 2 ** attempt)
-
-/** @type {(time: number, signal?: AbortSignal) => Promise<void>} */
-const sleep = (time, signal) =>
-  new Promise((resolve) => {
-    const wake = () => {
-      clearTimeout(timer)
-      signal?.removeEventListener('abort', wake)
-      resolve()
-    }
-    const timer = setTimeout(wake, time)
-    signal?.addEventListener('abort', wake)
-  })
-
-/** @type {typeof api.webhookEvent} */
-const webhookEvent = async (secret, headers, body) => {
-  const key = await keyOf(secret)
-  if (typeof body !== 'string' && !ArrayBuffer.isView(body)) throw new StockadeError('invalid webhook body: pass the raw request body as a string or Uint8Array, not parsed JSON')
-  const text = typeof body === 'string' ? body : new TextDecoder().decode(body)
-  const given = new Headers(/** @type {HeadersInit} */ (headers))
-  const [id, time, signatures] = ['id', 'timestamp', 'signature'].map((name) => given.get(`webhook-${name}`))
-  if (!id || !time || !signatures) throw new StockadeError('invalid webhook: the webhook-id, webhook-timestamp or webhook-signature header is missing')
-  const signed = new TextEncoder().encode(`${id}.${time}.${text}`)
-  for (const [, code = ''] of signatures.matchAll(/(?:^| )v1,([A-Za-z0-9+/]{43}=)/g)) {
-    if (!(await crypto.subtle.verify('HMAC', key, bytes(code), signed))) continue
-    if (Math.abs(Date.now() / 1000 - Number(time)) < 300) return JSON.parse(text)
-    throw new StockadeError('invalid webhook timestamp: it differs from the local clock by more than five minutes')
-  }
-  throw new StockadeError('invalid webhook signature: check the secret, and pass the raw request body')
-}
-
-/** @type {typeof api.newWebhookSecret} */
-const newWebhookSecret = () => `whsec_${base64(crypto.getRandomValues(new Uint8Array(32)))}`
-
-/** @type {typeof api.signWebhook} */
-const signWebhook = async (secret, body) => {
-  const [id, time] = [newKey(), `${Math.floor(Date.now() / 1000)}`]
-  const code = await crypto.subtle.sign('HMAC', await keyOf(secret), new TextEncoder().encode(`${id}.${time}.${body}`))
-  return { 'webhook-id': id, 'webhook-timestamp': time, 'webhook-signature': `v1,${base64(new Uint8Array(code))}` }
-}
-
-/** @param {string} secret */
-function keyOf(secret) {
-  try {
-    const key = bytes(secret.trim().replace('whsec_', ''))
-    // Reject short keys, because anyone could sign with an empty key.
-    if (key.length >= 24) return crypto.subtle.importKey('raw', key, { name: 'HMAC', hash: 'SHA-256' }, false, ['sign', 'verify'])
-  } catch {} // The secret is not a base64 string.
-  throw new StockadeError('invalid webhook secret: expected whsec_ followed by at least 24 base64-encoded bytes')
-}
-
-/** @param {Uint8Array} data */
-const base64 = (data) => btoa(String.fromCharCode(...data))
-
-/** @param {string} text */
-const bytes = (text) => Uint8Array.from(atob(text), (character) => character.charCodeAt(0))
-
-module.exports = { Stockade, StockadeError, newKey, newWebhookSecret, signWebhook, webhookEvent }
+module.exports = { Client }

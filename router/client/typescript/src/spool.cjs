@@ -1,3 +1,5 @@
+/** @import * as api from '../stockade.cjs' */
+
 /**
  * A snapshot counts as complete after this many milliseconds without one of its events. Normally a checkpoint marks the
  * end, but only once the stream has caught up with all shards.
@@ -65,3 +67,5 @@ async function* spoolSnapshot(events) {
   }
   yield* spool.replay()
 }
+
+module.exports = { isSnapshotEvent, spoolSnapshot }

@@ -1,3 +1,5 @@
+/** @import { Ticket } from './lanes.cjs' */
+
 /** A queued attempt needs this multiple of the slowest recent response to finish. */
 const responseTimeMargin = 3
 /** The time that it needs is at most its call's timeout divided by this number. */
@@ -64,3 +66,5 @@ class QueuePolicy {
     return this.#slowestResponse * 2 ** (Math.min(0, this.#recordedAt - now) / responseTimeHalfLife)
   }
 }
+
+module.exports = { QueuePolicy }

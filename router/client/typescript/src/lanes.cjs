@@ -1,5 +1,14 @@
 // Lanes limit the number of concurrent requests, and therefore of connections. See router/client/DESIGN.md.
 
+const { abortedAnswer, attemptTimeout, expiredInQueue, isOverdue } = require('./calls.cjs')
+const { QueuePolicy } = require('./queue-policy.cjs')
+const { bun, onceConnectionIsFree } = require('./runtime.cjs')
+const { hasMissedWait } = require('./waits.cjs')
+
+/** @import { Answer } from './answers.cjs' */
+/** @import { Batcher } from './batching.cjs' */
+/** @import { Call } from './calls.cjs' */
+
 /**
  * @typedef {object} RequestCounter
  * @property {number} count
@@ -33,7 +42,6 @@ const crowdLimits = { ...actionLimits, slotTime: 1_000, isPatient: true }
  * Bun runs a limited number of requests in a process, and queues the rest. Waits may use half of them, so that confirmations
  * and the application's own requests still run.
  */
-const bun = Reflect.get(globalThis, 'Bun')
 const maxWaitsInProcess = bun ? Math.ceil((Number(bun.env.BUN_CONFIG_MAX_HTTP_REQUESTS) || 256) / 2) : Infinity
 /** Each request that waits for stock needs its own connection. */
 const waitingLimits = { ...actionLimits, maxRequests: maxWaitsInProcess, sharedRequests: { count: 0 } }
@@ -44,13 +52,6 @@ const undeferrableWaitingLimits = { ...waitingLimits, maxRequests: Math.floor(ma
 const queueCheckInterval = 20
 /** A batch gets the shortest timeout of its calls, so their timeouts may differ only by this factor. */
 const maxTimeoutRatio = 2
-
-/**
- * Edge runtimes end all I/O of a web request when that request ends. A call must therefore not depend on the I/O of
- * another call there.
- */
-const hasRequestScopedIO =
-  globalThis.navigator?.userAgent === 'Cloudflare-Workers' || 'WebSocketPair' in globalThis || 'EdgeRuntime' in globalThis
 
 /** @typedef {(call: Call) => Promise<Answer>} SendAttempt Sends one request, with the deadline of the given call. */
 
@@ -120,7 +121,7 @@ class Lane {
   /**
    * @param {LaneLimits} limits
    * @param {IdleConnections} idleConnections The lanes of a client share the connections of the runtime.
-   * @param {Batcher} [batcher] Without it, each call gets its own request.
+   * @param {InstanceType<typeof Batcher>} [batcher] Without it, each call gets its own request.
    */
   constructor(limits, idleConnections, batcher) {
     this.#limits = limits
@@ -323,10 +324,15 @@ class Lane {
   }
 }
 
-/**
- * Node.js frees the connection of a request only at the end of the current turn of the event loop, and would open
- * another one before then.
- *
- * @type {(start: () => void) => unknown}
- */
-const onceConnectionIsFree = (start) => (globalThis.setImmediate ? globalThis.setImmediate(start) : start())
+module.exports = {
+  actionBatchLimits,
+  actionLimits,
+  crowdBatchLimits,
+  crowdLimits,
+  IdleConnections,
+  isAnswer,
+  Lane,
+  lateResponseDelay,
+  undeferrableWaitingLimits,
+  waitingLimits,
+}

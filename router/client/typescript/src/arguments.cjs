@@ -1,14 +1,16 @@
 // These functions turn the arguments of a method into a request. They throw rather than drop or change a value, because
 // a node reads a missing field as "all" or "unchecked", and null as a reset.
 
-/** @typedef { { [name: string]: Shape | null } } Shape The names of an object's fields, and of their fields in turn. */
+const { conditionalActions, keylessActions, wholeOrderActions } = require('./actions.cjs')
+const { newKey } = require('./keys.cjs')
+const { headerFields } = require('./requests.cjs')
+const { describeValue, isAbsent, isPlain, isRecord, isScalar } = require('./values.cjs')
 
-/** The arguments of each method. */
-const shapes = {
-{{- range .Operations}}
-  {{camel .ID}}: {{$.ArgumentShape .}},
-{{- end}}
-}
+/** @import * as api from '../stockade.cjs' */
+/** @import { Operation } from './calls.cjs' */
+
+/** @typedef { { [name: string]: Shape | null } } Shape The names of an object's fields, and of their fields in turn. */
+/** @typedef {Partial<api.ReserveBatchItem & Pick<api.Action, 'op'>>} BatchItem The fields that the client reads. */
 
 /**
  * Returns a copy of the fields of a call as plain data, with a generated idempotency key if the call needs one.
@@ -16,7 +18,7 @@ const shapes = {
  * @type {(operation: Operation, given: unknown[]) => Record<string, unknown>}
  */
 function requestOf(operation, given) {
-  const { subject, shape, isKeyed, requestClass, path } = operation
+  const { id, subject, shape, isKeyed, requestClass, path } = operation
   const first = given[0]
   const startsWithSubject = subject !== undefined && typeof first !== 'object'
   const parameterCount = startsWithSubject ? 2 : 1
@@ -35,15 +37,10 @@ function requestOf(operation, given) {
     const isNullHarmless = requestClass === 'read' || path.endsWith('/batch')
     request[name] = toData(name, value, shape[name], { isNullHarmless, ancestors: [] })
   }
-  if (wholeOrderShapes.includes(shape)) requireDefined(request, 'lines')
+  if (wholeOrderActions.includes(id)) requireDefined(request, 'lines')
   if (isAbsent(request.key)) request.key = isKeyed ? newKey() : undefined
   return request
 }
-
-/** Without lines, these actions apply to the whole reservation. They are listed by their names in a batch, and by their methods. */
-const wholeOrderActions = ['confirm', 'ship', 'cancel_shipment', 'return']
-/** @type {Shape[]} */
-const wholeOrderShapes = [shapes.confirm, shapes.ship, shapes.cancelShipment, shapes.return]
 
 const adviceForUndefined = {
   lines: 'a request without lines applies to the whole reservation. Skip the call if there are no lines, or omit the field to select all units',
@@ -105,8 +102,8 @@ function isCallback(operation, [first, second, third], startsWithSubject) {
  *
  * @type {(operation: Operation) => boolean}
  */
-const needsNoOptions = ({ requestClass, subject, shape }) =>
-  requestClass === 'read' || shape === shapes.confirm || Object.keys(shape).every((name) => name === subject || name in headerFields)
+const needsNoOptions = ({ id, requestClass, subject, shape }) =>
+  requestClass === 'read' || id === 'confirm' || Object.keys(shape).every((name) => name === subject || name in headerFields)
 
 /** These fields exclude each other, such as the lines and the SKU of a single line. The getter of one often derives from the other. */
 const alternativeFields = new Map([['lines', ['sku']], ['sku', ['lines', 'any_of']], ['quantity', ['lines']], ['at_least', ['lines']]])
@@ -164,9 +161,6 @@ function recordToData(record, shape, state) {
   return data
 }
 
-/** @type {(value: unknown) => boolean} */
-const isScalar = (value) => typeof value === 'string' || typeof value === 'boolean' || value === null || Number.isFinite(value)
-
 /**
  * Returns the items of a batch, with a generated idempotency key where one is needed.
  *
@@ -184,9 +178,6 @@ function itemsOf(request, itemsField) {
   return items.map(keyedItem)
 }
 
-/** These actions are idempotent, and accept no key. */
-const keylessActions = ['confirm', 'cancel', 'extend']
-
 /** @type {(item: BatchItem) => BatchItem} */
 function keyedItem(item) {
   const key = /** @type {unknown} */ (item.idempotency_key)
@@ -194,52 +185,4 @@ function keyedItem(item) {
   return key || keylessActions.includes(item.op ?? '') ? item : Object.assign({}, item, { idempotency_key: newKey() })
 }
 
-/**
- * Returns the text of a field that goes into the path, the query or a header.
- *
- * @type {(name: string, value: unknown) => string}
- */
-function textOf(name, value) {
-  const isCompositeKey = name === 'key' && Array.isArray(value) && value.length > 0 && value.every(isScalar)
-  if (typeof value === 'number' || isCompositeKey) return String(value)
-  if (typeof value !== 'string') throw new TypeError(`invalid ${name}: expected a string, but got ${describeValue(value)}`)
-  if (/\p{Surrogate}/u.test(value)) throw new TypeError(`invalid ${name}: the string is not valid Unicode`)
-  return value
-}
-
-/** @type {(value: unknown) => value is null | undefined} */
-const isAbsent = (value) => value === undefined || value === null
-
-/**
- * Reports whether the properties of a value are its content. That excludes a promise, an array, a map and a date.
- *
- * @type {(value: unknown) => value is Record<string, unknown>}
- */
-function isRecord(value) {
-  if (typeof value !== 'object' || value === null) return false
-  if (isPlain(value)) return true
-  const hasHiddenContent = 'then' in value || Symbol.iterator in value || Symbol.asyncIterator in value
-  return !hasHiddenContent && Object.prototype.toString.call(value) === '[object Object]'
-}
-
-/**
- * Reports whether an object has no class. A test runner such as Jest has a second Object.prototype.
- *
- * @type {(value: object) => boolean}
- */
-const isPlain = (value) => {
-  const prototype = Object.getPrototypeOf(value)
-  return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null
-}
-
-/**
- * Describes a value for an error message, without its content.
- *
- * @type {(value: unknown) => string}
- */
-const describeValue = (value) => {
-  if (isAbsent(value) || typeof value === 'number' || typeof value === 'boolean') return String(value)
-  if (value instanceof Date && Number.isNaN(value.getTime())) return 'an invalid date'
-  if (typeof Object(value).then === 'function') return 'a promise, which needs await'
-  return `a value of type ${Object(value).constructor?.name ?? 'Object'}`
-}
+module.exports = { itemsOf, requestOf }

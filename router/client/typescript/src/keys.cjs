@@ -1,6 +1,8 @@
 // An idempotency key is a UUIDv7. The client builds it from character codes, because crypto.randomUUID and concatenation
 // create several strings for each key, which the garbage collector must copy while the call is queued.
 
+/** @import * as api from '../stockade.cjs' */
+
 /** In this layout, t is a digit of the time, r is a random digit, and v has the variant and two random bits. */
 const keyLayout = 'tttttttt-tttt-7rrr-vrrr-rrrrrrrrrrrr'
 const hexDigits = '0123456789abcdef'
@@ -58,3 +60,5 @@ const keyGenerator = new KeyGenerator()
 
 /** @type {typeof api.newKey} */
 const newKey = () => keyGenerator.next()
+
+module.exports = { newKey }

@@ -1,5 +1,14 @@
 // Concurrent attempts of identical reads share a request. See router/client/DESIGN.md.
 
+const { resendAlone } = require('./batching.cjs')
+const { abortedAnswer, attemptTimedOut, expiredInQueue, slack } = require('./calls.cjs')
+const { isAnswer, lateResponseDelay } = require('./lanes.cjs')
+const { onceConnectionIsFree } = require('./runtime.cjs')
+
+/** @import { Answer } from './answers.cjs' */
+/** @import { Call } from './calls.cjs' */
+/** @import { Lane, SendAttempt } from './lanes.cjs' */
+
 /** A read waits for the previous request for its timeout divided by holdTimeDivisor, and at most for lateResponseDelay. */
 const holdTimeDivisor = 10
 /** setTimeout treats a longer delay as none. */
@@ -71,7 +80,7 @@ class SharedReads {
   #holdTime
 
   /**
-   * @param {Lane} lane Only shared reads use it, so that no other calls can starve them.
+   * @param {InstanceType<typeof Lane>} lane Only shared reads use it, so that no other calls can starve them.
    * @param {number} timeout
    */
   constructor(lane, timeout) {
@@ -115,3 +124,5 @@ class SharedReads {
     })
   }
 }
+
+module.exports = { SharedReads }

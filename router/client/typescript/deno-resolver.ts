@@ -1,0 +1,13 @@
+// Deno resolves a require call by reading the directory, which needs --allow-read outside of node_modules. This hook
+// resolves the client's own calls without that permission. index.ts removes the hook once the client has loaded.
+import { registerHooks } from 'node:module'
+
+const clientDirectory = new URL('.', import.meta.url).href
+
+export const resolver = registerHooks({
+  resolve(path, context, nextResolve) {
+    const isClientModule = context.parentURL?.startsWith(clientDirectory) && path.startsWith('./')
+    if (!isClientModule) return nextResolve(path, context)
+    return { url: new URL(path, context.parentURL).href, shortCircuit: true }
+  },
+})
