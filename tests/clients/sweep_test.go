@@ -231,14 +231,6 @@ func (c *sweptCall) wantsObject() bool {
 	return c.at.String() == "metadata" || c.write.isBatch() && len(c.at) == 2
 }
 
-// isIndex reports whether TypeScript may take a number in place of the options for the index of a callback.
-func (c *sweptCall) isIndex() bool {
-	_, isNumber := c.value.(float64)
-	isNumber = isNumber || c.value == "$nan" || c.value == "$infinity"
-	needsNoOptions := []string{"confirm", "cancel", "pause", "resume", "delete_sku", "reset_buyers", "clear_waitlist"}
-	return isNumber && slices.Contains(needsNoOptions, c.write.id)
-}
-
 // becomesNull reports whether TypeScript may send null in an item of a batch, so that the node rejects only that item.
 func (c *sweptCall) becomesNull() bool {
 	return c.language == "typescript" && c.write.isBatch() && slices.Contains([]string{"$nan", "$infinity", "$invalidDate"}, fmt.Sprint(c.value))
@@ -317,7 +309,7 @@ func (c *sweptCall) checkRequest(echo *echoedRequest) error {
 // permittedRequests returns the arguments that a node may see for a call, apart from generated keys.
 func (c *sweptCall) permittedRequests(hasGeneratedKey bool) []map[string]any {
 	if len(c.at) == 0 {
-		if c.value == nil || c.value == "$absent" || c.value == false || c.value == "" || c.isEmptyObject() || c.isIndex() {
+		if c.value == nil || c.value == "$absent" || c.isEmptyObject() {
 			return []map[string]any{c.requestWith(omitted{})}
 		}
 		return nil

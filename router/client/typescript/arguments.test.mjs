@@ -82,18 +82,14 @@ class Rules {
   }
 }
 
-const success = { id: 'r-1', status: 'confirmed', total: 1, changed: 1, dry_run: false, done: true }
+const success = { id: 'r-1', sku: 'mug', version: 1, status: 'confirmed', total: 1, changed: 1, dry_run: false, done: true }
 const request = { id: 'r-1', lines }
 
 /** @type {Record<string, [call: (client: Stockade) => Promise<unknown>, body: object | undefined]>} */
 const accepted = {
   'null as options': [(client) => client.return('r-1', null), {}],
-  'false as options': [(client) => client.return('r-1', false), {}],
-  'an empty string as options': [(client) => client.getReservation('r-1', ''), undefined],
-  'an index after the ID of a confirm': [(client) => client.confirm('r-1', 0), {}],
-  'an index after the ID of a cancellation': [(client) => client.cancel('r-1', 1), {}],
   'an index and a length': [(client) => client.return('r-1', 1, 5), {}],
-  'an index after a request': [(client) => client.return(request, 0), { lines }],
+  'an index after a request with a SKU': [(client) => client.restock({ sku: 'mug', quantity: 1 }, 0), { quantity: 1 }],
   'the callback of a set': [(client) => client.return(request, request, new Set([request])), { lines }],
   'the callback of a map': [(client) => client.return(request, 'refund-1', new Map([['refund-1', request]])), { lines }],
   'the callback of a stream': [(client) => client.reserve({ lines }, { signal: new AbortController().signal }), { lines }],
@@ -123,7 +119,7 @@ const accepted = {
   'the callback of map, with IDs': [(client) => Promise.all(['r-1'].map(client.return.bind(client))), {}],
   'the callback of map, with requests': [(client) => Promise.all([{ id: 'r-1', lines }].map(client.return.bind(client))), { lines }],
   'an index after a new reservation': [(client) => Promise.all(Array.from([{ lines }], client.reserve.bind(client))), { lines }],
-  'an index after the ID of a read': [(client) => Promise.all(Array.from(['r-1'], client.getReservation.bind(client))), undefined],
+  'the callback of map, for a confirm': [(client) => Promise.all(['r-1'].map(client.confirm.bind(client))), {}],
 }
 
 const circular = { name: 'mug' }
@@ -138,6 +134,14 @@ const rejected = {
   'options without await': [(client) => client.return('r-1', Promise.resolve({ lines })), /needs await/],
   'a circular structure': [(client) => client.putSku('mug', { metadata: circular }), /circular/],
   'a quantity after an ID': [(client) => client.return('r-1', 1), /invalid options/],
+  'a revision after an ID': [(client) => client.confirm('r-1', 1), /invalid options/],
+  'a number after the ID of a cancellation': [(client) => client.cancel('r-1', 1), /invalid options/],
+  'a number after the ID of a read': [(client) => client.getReservation('r-1', 0), /invalid options/],
+  'a revision after a request': [(client) => client.confirm({ id: 'r-1' }, 1), /unexpected argument 2/],
+  'a version after a request': [(client) => client.patchSku({ sku: 'mug', low_at: 1 }, 7), /unexpected argument 2/],
+  'a quantity after a request': [(client) => client.return({ id: 'r-1' }, 1), /unexpected argument 2/],
+  'false as options': [(client) => client.return('r-1', false), /invalid options/],
+  'an empty string as options': [(client) => client.confirm('r-1', ''), /invalid options/],
   'a key and lines after an ID': [(client) => client.return('r-1', 'refund-1', lines), /unexpected argument 3/],
   'lines as the third argument': [(client) => client.ship('r-1', undefined, lines), /unexpected argument 3/],
   'a revision and lines after an ID': [(client) => client.confirm('r-1', 0, lines), /unexpected argument 3/],

@@ -3,7 +3,6 @@
 
 const { conditionalActions, keylessActions, wholeOrderActions } = require('./actions.cjs')
 const { newKey } = require('./keys.cjs')
-const { headerFields } = require('./requests.cjs')
 const { describeValue, isAbsent, isPlain, isRecord, isScalar } = require('./values.cjs')
 
 /** @import * as api from '../stockade.cjs' */
@@ -24,11 +23,11 @@ function requestOf(operation, given) {
   const parameterCount = startsWithSubject ? 2 : 1
   const used = given.length > 1 && isCallback(operation, given, startsWithSubject) ? [first] : given
   for (let index = parameterCount; index < used.length; index++) {
-    if (!isNoOptions(used[index])) throw new TypeError(`unexpected argument ${index + 1}: pass all options in one object`)
+    if (!isAbsent(used[index])) throw new TypeError(`unexpected argument ${index + 1}: pass all options in one object`)
   }
   const options = used[parameterCount - 1]
   /** @type {Record<string, unknown>} */
-  const request = isNoOptions(options) ? {} : { ...fieldsOfOptions(options, shape) }
+  const request = isAbsent(options) ? {} : { ...fieldsOfOptions(options, shape) }
   if (startsWithSubject) request[subject] = first
   for (const name of Object.keys(request)) {
     const value = request[name]
@@ -74,13 +73,6 @@ function fieldsOfOptions(options, shape) {
 }
 
 /**
- * Reports whether an argument stands for no options, as the result of `condition && options` can.
- *
- * @type {(value: unknown) => boolean}
- */
-const isNoOptions = (value) => isAbsent(value) || value === false || value === ''
-
-/**
  * Reports whether the arguments after the first come from a function such as map or forEach. Such a function passes an
  * index or a key, often with the collection or its length. A stream passes a signal.
  *
@@ -91,19 +83,19 @@ function isCallback(operation, [first, second, third], startsWithSubject) {
   if (third instanceof Map) return third.get(second) === first
   if (third instanceof Set) return second === first && third.has(first)
   if (typeof second === 'number') {
-    return typeof third === 'number' || (third === undefined && (!startsWithSubject || needsNoOptions(operation)))
+    if (third !== undefined) return typeof third === 'number'
+    return !startsWithSubject && !mayTakeNumber(operation) // After an ID or SKU, a lone number is in the place of the options.
   }
   return typeof first === 'object' && isRecord(second) && Object.keys(second).join() === 'signal'
 }
 
 /**
- * Reports whether an operation is complete with its ID or SKU. For other operations, a lone number after that argument is
- * more likely a quantity than an index.
+ * Reports whether a lone number after a request could be a revision or a quantity. Without it, the call would be
+ * unchecked, or apply to the whole reservation.
  *
  * @type {(operation: Operation) => boolean}
  */
-const needsNoOptions = ({ id, requestClass, subject, shape }) =>
-  requestClass === 'read' || id === 'confirm' || Object.keys(shape).every((name) => name === subject || name in headerFields)
+const mayTakeNumber = ({ id, shape }) => 'if_match' in shape || wholeOrderActions.includes(id)
 
 /** These fields exclude each other, such as the lines and the SKU of a single line. The getter of one often derives from the other. */
 const alternativeFields = new Map([['lines', ['sku']], ['sku', ['lines', 'any_of']], ['quantity', ['lines']], ['at_least', ['lines']]])

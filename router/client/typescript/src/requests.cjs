@@ -101,4 +101,4 @@ function segment(name, value) {
   return encodeURIComponent(value)
 }
 
-module.exports = { compose, distributeFields, headerFields }
+module.exports = { compose, distributeFields }
