@@ -62,7 +62,7 @@ func TestImportUploadsFile(t *testing.T) {
 				}
 			}))
 			defer node.Close()
-			r := runCLI(t, "sku", "import", path, "--columns", "sku=Article", "--only-new", "--json", "--ops-url", node.URL)
+			r := runCLI(t, "sku", "import", path, "--columns", "sku=Article", "--json", "--ops-url", node.URL)
 			for _, want := range c.want {
 				if r.ExitCode != c.wantCode || !strings.Contains(r.Stdout, want) {
 					t.Errorf("got exit code %d and %s%s, want %d and %s", r.ExitCode, r.Stdout, r.Stderr, c.wantCode, want)
@@ -167,7 +167,7 @@ func TestImportInBatches(t *testing.T) {
 		}
 	}))
 	defer node.Close()
-	r := runCLI(t, "sku", "import", path, "--only-new", "--json", "--ops-url", node.URL)
+	r := runCLI(t, "sku", "import", path, "--json", "--ops-url", node.URL)
 	var s api.ImportSummary
 	if err := json.Unmarshal([]byte(r.Stdout), &s); err != nil || s.Created != 3 || s.Same != skucmd.MaxImportBatchRows-2 || s.Refused != 2 || len(stock) != skucmd.MaxImportBatchRows+2 {
 		t.Errorf("got %d created, %d unchanged and the rejections %+v (%v), want 3, 9998 and 2 rejected rows\n%s", s.Created, s.Same, s.Reasons, err, r.Stderr)

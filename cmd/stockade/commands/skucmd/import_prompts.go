@@ -26,7 +26,8 @@ func isInteractive(cmd *cobra.Command) bool {
 
 // askAboutDoubts asks the user about each doubt that affects the import, and stores each answer in its flag. It leaves
 // the file at its start.
-func (im *importer) askAboutDoubts(name string, file io.ReadSeeker, answers *bufio.Reader) error {
+func (im *importer) askAboutDoubts(name string, file io.ReadSeeker) error {
+	answers := bufio.NewReader(im.cmd.InOrStdin())
 	for {
 		parts, err := im.previewReading(name, file)
 		if err != nil {
@@ -59,15 +60,6 @@ func (im *importer) previewReading(name string, file io.ReadSeeker) ([]api.Impor
 	if _, err := file.Seek(0, io.SeekStart); err != nil || len(im.File.Doubts) == 0 {
 		return im.File.Reading.Parts, err
 	}
-	summary, err := im.previewFile(name, file)
-	if err != nil {
-		return nil, err
-	}
-	return summary.Reading.Parts, nil
-}
-
-// previewFile returns the summary of a dry run. It leaves the file at its start.
-func (im *importer) previewFile(name string, file io.ReadSeeker) (*api.ImportSummary, error) {
 	preview := *im
 	preview.dryRun = true
 	summary, err := preview.importFile(name, file)
@@ -75,14 +67,19 @@ func (im *importer) previewFile(name string, file io.ReadSeeker) (*api.ImportSum
 		return nil, err
 	}
 	_, err = file.Seek(0, io.SeekStart)
-	return summary, err
+	return summary.Reading.Parts, err
 }
 
 // promptForOption asks a question until the user enters the number of an option. An empty answer cancels.
 func promptForOption(w io.Writer, answers *bufio.Reader, question *api.ImportPart) (api.ImportOption, error) {
 	fmt.Fprintln(w, question.Reason)
 	if len(question.Options) == 1 && question.Value == "" { // No option applies yet, so this is a yes-or-no question.
-		return question.Options[0], promptForYes(w, answers)
+		fmt.Fprint(w, "Enter y for yes, or anything else to cancel: ")
+		line, _ := answers.ReadString('\n') // The end of the input cancels too.
+		if !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(line))) {
+			return api.ImportOption{}, errImportCanceled
+		}
+		return question.Options[0], nil
 	}
 	for i, option := range question.Options {
 		fmt.Fprintf(w, "  %d. %s\n", i+1, option.Result)
@@ -102,14 +99,4 @@ func promptForOption(w io.Writer, answers *bufio.Reader, question *api.ImportPar
 			return question.Options[n-1], nil
 		}
 	}
-}
-
-// promptForYes returns errImportCanceled unless the user answers yes.
-func promptForYes(w io.Writer, answers *bufio.Reader) error {
-	fmt.Fprint(w, "Enter y for yes, or anything else to cancel: ")
-	line, _ := answers.ReadString('\n') // The end of the input cancels too.
-	if !slices.Contains([]string{"y", "yes"}, strings.ToLower(strings.TrimSpace(line))) {
-		return errImportCanceled
-	}
-	return nil
 }

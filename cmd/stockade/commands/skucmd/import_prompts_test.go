@@ -1,7 +1,6 @@
 package skucmd
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -37,7 +36,7 @@ func TestImportAsksAboutDoubts(t *testing.T) {
 		}))
 		var prompts strings.Builder
 		im := newInteractiveImporter(t, node.URL, c.answers, &prompts)
-		err := im.askAboutDoubts("stock.csv", strings.NewReader(file), bufio.NewReader(im.cmd.InOrStdin()))
+		err := im.askAboutDoubts("stock.csv", strings.NewReader(file))
 		node.Close()
 		if units := *im.File.Rows[0].InitialOrRestockUnits; !errors.Is(err, c.wantErr) || units != c.wantUnits {
 			t.Errorf("the answers %q gave %d units and the error %v, want %d and %v\n%s",
@@ -110,7 +109,7 @@ func TestCountAsksForItsColumn(t *testing.T) {
 	for answer, wantColumns := range map[string]string{"y\n": "on_hand=Quantity", "n\n": "", "": ""} {
 		im := newInteractiveImporter(t, "http://127.0.0.1:1", answer, io.Discard) // The question needs no request.
 		im.RecordsInventoryCounts = true
-		err := im.askAboutDoubts("stock.csv", strings.NewReader("SKU,Quantity\nwine,12\n"), bufio.NewReader(im.cmd.InOrStdin()))
+		err := im.askAboutDoubts("stock.csv", strings.NewReader("SKU,Quantity\nwine,12\n"))
 		if got := im.flagValueForParameter("columns"); got != wantColumns || errors.Is(err, errImportCanceled) != (wantColumns == "") {
 			t.Errorf("the answer %q gave the columns %q and the error %v, want %q, and a cancellation without them", answer, got, err, wantColumns)
 		}
