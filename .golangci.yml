@@ -29,7 +29,7 @@ linters:
     - forbidigo      # output that bypasses the logger
     - godox          # comments that mark unfinished work
     - misspell
-    - modernize      # the checks of "go fix"; "go fix -embedlit=false ./..." applies them
+    - modernize      # the checks of "go fix"; the linter's flag --fix applies them
     - nakedret
     - nolintlint     # a nolint comment must name its linter and its reason
     - revive

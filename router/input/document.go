@@ -88,7 +88,7 @@ func schemaOf(t reflect.Type) *objectSchema {
 		return o.(*objectSchema)
 	}
 	o := &objectSchema{unknownFieldDetail: "is unknown: this request takes no fields"}
-	_, o.hasValidate = reflect.New(t).Interface().(validator)
+	_, o.hasValidate = reflect.TypeAssert[validator](reflect.New(t))
 	var names []string
 	for _, f := range reflect.VisibleFields(t) {
 		if f.Anonymous {

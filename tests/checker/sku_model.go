@@ -249,7 +249,7 @@ func skuOperations(holds []unitHold, changes []unitChange, rejections []stockRej
 		if h.earliestEnd < forever {
 			add(h.earliestEnd, h.latestEnd, skuOperation{units: h.units})
 		}
-		changes = append(changes[:len(changes):len(changes)], h.returns...)
+		changes = append(slices.Clip(changes), h.returns...)
 	}
 	for _, c := range changes {
 		add(c.earliest, c.latest, skuOperation{units: c.units})

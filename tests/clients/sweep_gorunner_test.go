@@ -277,7 +277,7 @@ func expandGoPlaceholders(v reflect.Value) {
 			object[name] = member
 		}
 	case reflect.Interface:
-		if text, ok := v.Interface().(string); ok && goPlaceholders[text] != nil {
+		if text, ok := reflect.TypeAssert[string](v); ok && goPlaceholders[text] != nil {
 			v.Set(reflect.ValueOf(goPlaceholders[text]))
 		} else {
 			expandGoPlaceholders(v.Elem())

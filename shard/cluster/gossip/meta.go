@@ -74,10 +74,10 @@ func formatMemberlistName(role Role, id string, started int64) string {
 // parseStartTime extracts the start time, in Unix nanoseconds, from a result of formatMemberlistName. It returns false
 // if name is malformed.
 func parseStartTime(name string) (started int64, ok bool) {
-	i := strings.LastIndex(name, nameSeparator)
-	if i < 0 {
+	_, after, ok := strings.CutLast(name, nameSeparator)
+	if !ok {
 		return 0, false
 	}
-	started, err := strconv.ParseInt(name[i+1:], 36, 64)
+	started, err := strconv.ParseInt(after, 36, 64)
 	return started, err == nil
 }
