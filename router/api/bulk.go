@@ -160,6 +160,10 @@ type BulkResult struct {
 	Divergence string `json:"divergence,omitempty"`
 	// OldWaitlist is [OpeningCheck.OldWaitlist] for the change or the undo. It is empty in a retry.
 	OldWaitlist string `json:"old_waitlist,omitempty"`
+	// OldWaitlistSKUs lists all SKUs to which OldWaitlist applies.
+	OldWaitlistSKUs []string `json:"old_waitlist_skus,omitempty"`
+	// InterruptedDraws is [OpeningCheck.InterruptedDraws] for an undo. It is set only in the dry run of an undo.
+	InterruptedDraws []string `json:"interrupted_draws,omitempty"`
 	// SideEffects lists results that may not be intended. It is set only in the dry run of a change.
 	SideEffects *SideEffects `json:"side_effects,omitzero"`
 	// PendingShards lists the shards that did not acknowledge a policy change, pause or resume in time. The
@@ -234,6 +238,8 @@ type OpeningCheck struct {
 	// OldWaitlist warns that the change schedules a new start for SKUs whose waitlists are then served ahead of all other
 	// buyers. It is independent of the other fields.
 	OldWaitlist string `json:"old_waitlist,omitempty"`
+	// OldWaitlistSKUs lists all SKUs to which OldWaitlist applies.
+	OldWaitlistSKUs []string `json:"old_waitlist_skus,omitempty"`
 	// SideEffects lists results that may not be intended. It is independent of the other fields.
 	SideEffects *SideEffects `json:"side_effects,omitzero"`
 	// Emergency is true if the change is an emergency action, which should not wait for a confirmation. The other fields can

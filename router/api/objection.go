@@ -13,6 +13,21 @@ type Objection struct {
 	SKUs []string `json:"skus,omitempty"`
 	// Hint lists all parameters that can answer the objection. It is nil if "allow" is the only one.
 	Hint *Hint `json:"hint,omitempty"`
+	// Conflicts lists the fields of a row that meets [ObjectionChangedSinceExport]. It is nil if the row's SKU no longer exists.
+	Conflicts []FieldConflict `json:"conflicts,omitempty"`
+}
+
+// FieldConflict describes a field that an edited export and somebody else have changed to different values. Each value is
+// encoded as JSON, and is empty if the field has no value.
+type FieldConflict struct {
+	// Field is a field of the policy, "name", or another part of the metadata.
+	Field string `json:"field"`
+	// Exported is the value at the time of the export.
+	Exported string `json:"exported"`
+	// Current is the value that the SKU has now.
+	Current string `json:"current"`
+	// Edited is the value in the file.
+	Edited string `json:"edited"`
 }
 
 // These constants are the codes of an [Objection]. Later releases may add codes.

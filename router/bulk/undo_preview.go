@@ -166,6 +166,7 @@ func (p *undoPreview) addEffects(planned *plan.Plan) {
 func (p *undoPreview) finish(ctx context.Context) {
 	p.summary.Divergence = plan.SummarizeDivergences(p.router.FindDivergences(ctx, &p.summary.Groups))
 	p.summary.AddTo(&p.progress.Result)
+	p.progress.Result.InterruptedDraws = p.summary.OpeningCheck().InterruptedDraws
 	if p.lacksStock {
 		p.progress.AddUnchecked("how many units this undo puts on sale")
 	}
@@ -202,5 +203,6 @@ func CheckUndo(ctx context.Context, change Change, action *Action, allowed plan.
 	progress.Result.Warning = found.Warning
 	progress.Result.Divergence = found.Divergence
 	progress.Result.OldWaitlist = found.OldWaitlist
+	progress.Result.OldWaitlistSKUs = found.OldWaitlistSKUs
 	return nil
 }

@@ -93,7 +93,7 @@ func TestDetailAddsTheAdviceOfTheAPI(t *testing.T) {
 	h := newHarness(t)
 	p := h.do("PATCH", "/v1/skus/mug", `{"safety_stock":11}`).wantProblem(http.StatusConflict, "below-reserved")
 	const summary = "SKU mug has too few available units for this safety stock: 11 more needed, 10 available. " +
-		"Set a lower safety stock, or restock the SKU first."
+		"Set a lower safety stock. To hold back units of a delivery, pause the SKU, restock it, set the safety stock, and resume it."
 	if p.Summary != summary || p.Detail != summary+" If the request had an idempotency key, use a new key." {
 		t.Errorf("got the summary %q and the detail %q, want %q, and advice on the key only in the detail", p.Summary, p.Detail, summary)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/plan"
 	"stockade/router/policy"
 	"stockade/router/stockfile"
 )
@@ -24,7 +23,7 @@ func (im *Import) applyPolicyCells(s *step, row *stockfile.Row, wanted *api.Patc
 	if merge == nil {
 		return nil
 	}
-	s.conflicts = describeConflicts(merge.Conflicts)
+	s.conflicts = merge.Conflicts
 	s.editedFields = merge.Fields
 	if err := im.decodeRow(row, merge.Patch, true, wanted); err != nil || merge.Metadata == nil {
 		return err
@@ -42,7 +41,8 @@ const (
 	maxQuotedValueSize = 100
 )
 
-func describeConflicts(conflicts []stockfile.Conflict) (described []plan.Conflict) {
+func describeConflicts(conflicts []api.FieldConflict) string {
+	var fields []string
 	for _, c := range conflicts[:min(len(conflicts), maxNamedFields)] {
 		describe := func(value string) string {
 			var at api.Time
@@ -54,11 +54,10 @@ func describeConflicts(conflicts []stockfile.Conflict) (described []plan.Conflic
 			}
 			return shorten(value)
 		}
-		described = append(described, plan.Conflict{
-			Field: shorten(policy.QuotedLabel(c.Field)), Exported: describe(c.Exported), Current: describe(c.Current), Edited: describe(c.Edited),
-		})
+		fields = append(fields, fmt.Sprintf("%s was %s, is now %s, and is %s in the file",
+			shorten(policy.QuotedLabel(c.Field)), describe(c.Exported), describe(c.Current), describe(c.Edited)))
 	}
-	return described
+	return strings.Join(fields, "; ")
 }
 
 func shorten(text string) string {

@@ -20,7 +20,8 @@ import (
 func (im *Import) change(row *stockfile.Row, s *step, similarSKUs map[string]string) *plan.Change {
 	source := &plan.Row{
 		IsCount: im.RecordsInventoryCounts, MayUseSimilarSKU: !im.UsesSimilarSKUs,
-		Conflicts: s.conflicts, EmptiesSchedule: s.emptiesSchedule(row), SetsBackorderLimit: im.setsBackorderLimit(row, s),
+		Conflicts: s.conflicts, ConflictsInWords: describeConflicts(s.conflicts),
+		EmptiesSchedule: s.emptiesSchedule(row), SetsBackorderLimit: im.setsBackorderLimit(row, s),
 	}
 	if row.IsAdded() {
 		source.Zeros = &im.zeros
@@ -110,7 +111,7 @@ func (im *Import) describePlan(row *stockfile.Row, s *step, p *plan.Plan) {
 		var summary plan.Summary
 		summary.Add(p)
 		check := summary.OpeningCheck()
-		check.OldWaitlist, check.SideEffects = "", nil // The row has its own fields for these.
+		check.OldWaitlist, check.OldWaitlistSKUs, check.SideEffects = "", nil, nil // The row has its own fields for these.
 		s.Opening = &check
 	}
 	if s.current == nil {

@@ -1,9 +1,6 @@
 package plan
 
 import (
-	"fmt"
-	"strings"
-
 	"stockade/internal/wording"
 	"stockade/router/api"
 )
@@ -16,7 +13,8 @@ type Row struct {
 	SimilarSKU string
 	// MayUseSimilarSKU reports that the user has not yet asked to apply such rows to the existing SKUs.
 	MayUseSimilarSKU bool
-	Conflicts        []Conflict
+	Conflicts        []api.FieldConflict
+	ConflictsInWords string
 	// IsGoneSinceExport reports that the import applies the edits of an export, which had the row's SKU although it does not exist now.
 	IsGoneSinceExport bool
 	// EmptiesSchedule reports that the row removes a start or a draw, because someone has emptied its cell in an export.
@@ -26,9 +24,6 @@ type Row struct {
 	// Zeros is nil unless the import has added the row for a SKU that its count omits.
 	Zeros *Zeros
 }
-
-// Conflict describes a field that an edited export and somebody else have changed to different values.
-type Conflict struct{ Field, Exported, Current, Edited string }
 
 // Zeros describes the SKUs that a count covers, as far as they have available units.
 type Zeros struct {
@@ -65,12 +60,11 @@ func (p *Plan) objectToRow(row *Row) {
 			wording.Thousands(z.Omitted), wording.Thousands(z.Stocked))
 	}
 	if len(row.Conflicts) > 0 {
-		var fields []string
-		for _, c := range row.Conflicts {
-			fields = append(fields, fmt.Sprintf("%s was %s, is now %s, and is %s in the file", c.Field, c.Exported, c.Current, c.Edited))
-		}
 		p.Object(api.ObjectionChangedSinceExport, "SKU %s has changed since the export: %s. "+
-			"To keep a current value, enter it in the file.", sku, strings.Join(fields, "; "))
+			"To keep a current value, enter it in the file.", sku, row.ConflictsInWords)
+		if p.HasObjection(api.ObjectionChangedSinceExport) {
+			p.Objections[len(p.Objections)-1].Conflicts = row.Conflicts
+		}
 	}
 }
 

@@ -156,6 +156,7 @@ func (s *Summary) OpeningCheck() api.OpeningCheck {
 		InterruptedDraws: s.openings[InterruptedDraw].all.names,
 		Divergence:       s.Divergence,
 		OldWaitlist:      DescribeWaitlistsAheadOfStart(s.oldWaitlists.total, s.oldWaitlists.names),
+		OldWaitlistSKUs:  s.oldWaitlists.names,
 		SideEffects:      s.sideEffects(),
 	}
 	for opening := range s.openings {
@@ -175,6 +176,7 @@ func (s *Summary) AddTo(result *api.BulkResult) {
 	result.Warning = warnings.Join(s.includedWarning, check.Warning, result.Warning)
 	result.Divergence = check.Divergence
 	result.OldWaitlist = check.OldWaitlist
+	result.OldWaitlistSKUs = check.OldWaitlistSKUs
 	if s.IsPreview {
 		result.SideEffects = check.SideEffects
 	}

@@ -70,7 +70,7 @@ func TestEveryRejection(t *testing.T) {
 
 // TestPolicyChangesAdviseALowerSafetyStock covers the operations that can lack units only because of the safety stock.
 func TestPolicyChangesAdviseALowerSafetyStock(t *testing.T) {
-	const remedy = "Set a lower safety stock, or restock the SKU first."
+	const remedy = "Set a lower safety stock. To hold back units of a delivery, pause the SKU, restock it, set the safety stock, and resume it."
 	rejection := &router.Rejection{Code: allocator.CodeTooFewAvailableToRemove, SKU: "demo", Requested: 3, Available: 2, IsForSafetyStock: true}
 	for _, op := range []string{"put_sku", "patch_sku", "import_skus", "change_skus"} {
 		if p := Describe(rejection, Origin{Op: op, WantsSummary: true}); !strings.HasSuffix(p.Summary, remedy) {

@@ -596,7 +596,7 @@ var rejectionDefinitions = []definition{
 		specialSummary: &specialSummary{
 			appliesTo: func(r *router.Rejection, _ Origin) bool { return r.IsForSafetyStock },
 			template:  "SKU {sku} has too few available units for this safety stock: {requested} more needed, {available} available.",
-			remedy:    "Set a lower safety stock, or restock the SKU first.",
+			remedy:    "Set a lower safety stock. To hold back units of a delivery, pause the SKU, restock it, set the safety stock, and resume it.",
 		},
 		adviceByOp: map[string]string{
 			anyOp:        "Use a smaller quantity, or pause the SKU and wait until its open reservations end.",

@@ -248,15 +248,11 @@ func (e *ExportedPolicy) appendMembers(b []byte) []byte {
 // Merge contains the edits of a row that its SKU does not have yet.
 type Merge struct {
 	Fields    []string // The edited fields. The members of the metadata are "name" and, for example, "metadata.color".
-	Conflicts []Conflict
+	Conflicts []api.FieldConflict
 	Patch     []byte // The edits as a JSON merge patch, without those of the metadata.
 	// Metadata is the SKU's whole metadata with the edits, which is "" if no member is left. It is nil if there are no such edits.
 	Metadata *string
 }
-
-// Conflict describes a field that the row and somebody else have changed to different values. Each value is JSON, or "" if the
-// field's cell would be empty.
-type Conflict struct{ Field, Exported, Current, Edited string }
 
 // MergeWith compares the edits of a row with the current policy of its SKU. It returns nil if there is nothing to change. The
 // row's field Exported must not be nil.
@@ -279,7 +275,9 @@ func (r *Row) MergeWith(settings *api.PatchSKURequest) *Merge {
 		}
 		m.Fields = append(m.Fields, field)
 		if now != e.exported {
-			m.Conflicts = append(m.Conflicts, Conflict{field, orDefault(e.key, e.exported), orDefault(e.key, now), orDefault(e.key, e.edited)})
+			m.Conflicts = append(m.Conflicts, api.FieldConflict{
+				Field: field, Exported: orDefault(e.key, e.exported), Current: orDefault(e.key, now), Edited: orDefault(e.key, e.edited),
+			})
 		}
 		if !strings.HasPrefix(e.key, "metadata") {
 			members = appendPolicyMember(members, e.key, r.Policy[e.key])

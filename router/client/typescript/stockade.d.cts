@@ -332,6 +332,13 @@ export interface BulkResult {
   side_effects?: SideEffects
   /** Says that a waitlist is served ahead of a new start. */
   old_waitlist?: string
+  /** All SKUs to which `old_waitlist` applies. */
+  old_waitlist_skus?: string[]
+  /**
+   * The SKUs that an undo would put back on sale after their draw has started. Present only in the dry run of an undo,
+   * if there are any.
+   */
+  interrupted_draws?: string[]
   /** The number of waitlist entries that a restock serves first. Absent in a retry. */
   waitlist_entries?: number
   /**
@@ -560,6 +567,21 @@ export interface EventData {
    * paid for that reservation after the backup, so do not cancel the order. Webhooks do not receive these events.
    */
   from_backup?: boolean
+}
+
+/**
+ * A field that an edited export and somebody else have changed to different values. Each value is encoded as JSON, and
+ * is empty if the field has no value.
+ */
+export interface FieldConflict {
+  /** A field of the policy, `name`, or another part of the metadata. */
+  field: string
+  /** The value at the time of the export. */
+  exported: string
+  /** The value that the SKU has now. */
+  current: string
+  /** The value in the file. */
+  edited: string
 }
 
 /** One invalid part of a request. Exactly one of `pointer`, `header` and `parameter` identifies the part. */
@@ -887,6 +909,8 @@ export interface Objection {
   skus?: string[]
   /** All parameters that can answer the objection, such as `same_day`. Absent if `allow` is the only one. */
   hint?: Hint
+  /** The fields of a row that meets `changed-since-export`. Absent if its SKU no longer exists. */
+  conflicts?: FieldConflict[]
 }
 
 /** A time range. */

@@ -389,6 +389,12 @@ class BulkResult(TypedDict):
     """The results that may not be intended. Present only in the dry run of a change."""
     old_waitlist: NotRequired[str]
     """Says that a waitlist is served ahead of a new start."""
+    old_waitlist_skus: NotRequired[list[str]]
+    """All SKUs to which `old_waitlist` applies."""
+    interrupted_draws: NotRequired[list[str]]
+    """The SKUs that an undo would put back on sale after their draw has started. Present only in the dry run of an
+    undo, if there are any.
+    """
     waitlist_entries: NotRequired[int]
     """The number of waitlist entries that a restock serves first. Absent in a retry."""
     pending_shards: NotRequired[list[int]]
@@ -601,6 +607,21 @@ class EventData(TypedDict):
     """Marks an event whose `reservation` is expired or canceled, and comes from a restored backup. The buyer may have
     paid for that reservation after the backup, so do not cancel the order. Webhooks do not receive these events.
     """
+
+
+class FieldConflict(TypedDict):
+    """A field that an edited export and somebody else have changed to different values. Each value is encoded as JSON,
+    and is empty if the field has no value.
+    """
+
+    field: str
+    """A field of the policy, `name`, or another part of the metadata."""
+    exported: str
+    """The value at the time of the export."""
+    current: str
+    """The value that the SKU has now."""
+    edited: str
+    """The value in the file."""
 
 
 class FieldError(TypedDict):
@@ -928,6 +949,8 @@ class Objection(TypedDict):
     """The first 10 of those SKUs."""
     hint: NotRequired[Hint]
     """All parameters that can answer the objection, such as `same_day`. Absent if `allow` is the only one."""
+    conflicts: NotRequired[list[FieldConflict]]
+    """The fields of a row that meets `changed-since-export`. Absent if its SKU no longer exists."""
 
 
 class Period(TypedDict):
