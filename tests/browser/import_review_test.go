@@ -105,13 +105,14 @@ func (b *browser) checkEditedExport() {
 
 // checkExportConflicts overrides two conflicts. That override must not cover a third conflict, which arises later.
 func (b *browser) checkExportConflicts() {
+	longName := strings.Repeat("Cup; blue. ", 10) + "Large" // The objection's sentence shortens it.
 	b.callAPI("POST", b.adminURL+"/v1/skus/import", "sku,on_hand,name\ncf-a,10,Mug\ncf-b,10,Cup\ncf-c,10,Pot\n", nil)
 	export := b.exportWithEdits("cf-",
-		cellEdit{"cf-a", "max_per_buyer", "5"}, cellEdit{"cf-b", "name", "Cup; blue"}, cellEdit{"cf-c", "low_at", "4"})
+		cellEdit{"cf-a", "max_per_buyer", "5"}, cellEdit{"cf-b", "name", longName}, cellEdit{"cf-c", "low_at", "4"})
 	b.callAPI("PATCH", b.adminURL+"/v1/skus/cf-a", `{"max_per_buyer":2}`, nil)
 	b.callAPI("PATCH", b.adminURL+"/v1/skus/cf-b", `{"metadata":{"name":"Cup, is now red"}}`, nil)
 	b.uploadFile("conflicts.csv", export)
-	b.waitForTexts(".objection td", "cf-a", "Max per buyer", "No limit", "2", "5", "cf-b", "Name", "Cup", "Cup, is now red", "Cup; blue")
+	b.waitForTexts(".objection td", "cf-a", "Max per buyer", "No limit", "2", "5", "cf-b", "Name", "Cup", "Cup, is now red", longName)
 	b.checkViewModes("import-conflicts")
 	b.clickContaining(".objection input", "Overwrite the current values")
 	b.expectButtons([]string{"Import 3 SKUs"}, nil)
@@ -277,6 +278,14 @@ func (b *browser) checkNewAndExistingSKUs() {
 	b.expectNoText("Import quantities as")
 	b.uploadFile("again.csv", catalog)
 	b.expectOnlyQuestion("Line 3 may have been imported already")
+
+	// The answer keeps the override without which the file has no new SKU.
+	b.callAPI("PATCH", b.adminURL+"/v1/skus/shoe-41", `{"max_per_buyer":2,"limit_group":"shoes"}`, nil)
+	b.uploadFile("group.csv", "sku,on_hand,max_per_buyer,limit_group\nshoe-41,5,2,shoes\nslipper,3,2,Shoes\n")
+	b.clickContaining(".objection input", "Create a separate limit group")
+	b.expectOnlyQuestion("Some SKUs already exist.")
+	b.clickContaining(".result input", "Create only the new SKUs")
+	b.applyPreview("Import 1 SKU", "1 SKU created, 1 rejected")
 }
 
 func (b *browser) checkNearMatch() {

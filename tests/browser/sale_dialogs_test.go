@@ -17,11 +17,18 @@ func TestSaleDialogs(t *testing.T) {
 		step{"unchecked draws", b.checkResumeWithUncheckedDraws},
 		step{"pulled sizes", b.checkPulledSizesAfterStop},
 		step{"shared new draw", b.checkSharedNewDraw},
+		step{"own new draw", b.checkOwnNewDraw},
+		step{"undo of many pauses", b.checkUndoOfManyPauses},
 		step{"resume of a sold-out SKU", b.checkResumeOfSoldOutDraw},
 		step{"end during a new draw", b.checkEndDuringNewDraw},
 		step{"first start", b.checkFirstStart},
 		step{"rejected limit", b.checkRejectedLimit},
 		step{"policy with an old waitlist", b.checkPolicyWithOldWaitlist},
+		step{"renaming with an old waitlist", b.checkRenamingWithOldWaitlist},
+		step{"old waitlists in an import", b.checkImportWithOldWaitlists},
+		step{"old waitlist in an undo", b.checkUndoWithOldWaitlist},
+		step{"old waitlists of many SKUs", b.checkStartOfManyWithOldWaitlists},
+		step{"old waitlist in a new draw", b.checkNewDrawWithOldWaitlist},
 		step{"next drop", b.checkNextDropWithoutQuestion},
 		step{"end of the next drop", b.checkEndOfNextDrop},
 		step{"restock without pre-orders", b.checkRestockWithoutPreorders},
@@ -130,11 +137,46 @@ func (b *browser) checkSharedNewDraw() {
 	b.callAPI("POST", b.adminURL+"/v1/bulk", `{"skus":["parka-S","parka-M","parka-L"],"rules":{"sale_starts_at":"`+start+`"}}`, nil)
 	b.visitProduct("parka")
 	b.clickButton("Resume parka")
-	b.waitForText("together with that of the product’s other SKUs")
+	b.waitForText("together with the draw of the product’s other SKUs")
 	b.expectNoText("get no new draw")
 	b.clickButton("Resume with a new draw")
 	b.waitForMessage("2 SKUs resumed, with a new draw")
 	b.expectSKU("parka-XL", fmt.Sprintf(`!sku.paused && Date.parse(sku.sale_starts_at) === Date.parse(%q)`, start))
+}
+
+// checkOwnNewDraw resumes a size without waiting for the draw of another size. A draw next week is not even offered.
+func (b *browser) checkOwnNewDraw() {
+	b.createProduct("fleece", b.drawSince(time.Minute))
+	resume := func(sku string, untilOtherDraw time.Duration) {
+		start := b.shardTime("demo").Add(untilOtherDraw).Format(time.RFC3339)
+		b.callAPI("PATCH", b.adminURL+"/v1/skus/fleece-XXL", `{"sale_starts_at":"`+start+`"}`, nil)
+		b.callAPI("POST", b.adminURL+"/v1/skus/"+sku+"/pause", "", nil)
+		b.visitSKU(sku)
+		b.clickButton("Resume " + sku)
+		b.waitForObjection("interrupted-draw", sku)
+	}
+	resume("fleece-S", 7*24*time.Hour)
+	b.expectNoText("together with")
+	resume("fleece-M", 5*time.Hour)
+	b.click("dialog [name=share]")
+	b.waitForText("get no new draw")
+	b.clickButton("Resume with a new draw")
+	b.waitForMessage("fleece-M resumed, with a new draw")
+	b.expectSKU("fleece-M", fmt.Sprintf(`Date.parse(sku.sale_starts_at) < %d`, b.shardTime("demo").Add(time.Hour).UnixMilli()))
+}
+
+// checkUndoOfManyPauses interrupts more draws than an objection lists.
+func (b *browser) checkUndoOfManyPauses() {
+	for i := range 11 {
+		b.callAPI("PUT", fmt.Sprintf("%s/v1/skus/print-%d", b.adminURL, i), `{"on_hand":3`+b.drawSince(time.Minute)+`}`, nil)
+	}
+	b.selectSearch("print-", 11)
+	b.clickButton("Pause 11 SKUs")
+	b.waitForMessage("11 SKUs paused.")
+	b.clickButton("Undo")
+	b.waitForText("Minutes until the new draw starts")
+	b.clickButton("Undo change")
+	b.waitForMessage("11 SKUs resumed, with a new draw")
 }
 
 func (b *browser) checkResumeOfSoldOutDraw() {

@@ -80,7 +80,8 @@ func (b *browser) checkBlockedDeletion() {
 	b.expectSKU("sock", `!sku.paused && sku.version === 1`)
 }
 
-// checkCartDuringDeletion lets a buyer reserve one of two SKUs between the dialog's check and its pause.
+// checkCartDuringDeletion lets a buyer reserve one of two SKUs between the dialog's check and its pause. That SKU then gets
+// a running draw, so that the buyer needs no turn, but the pause interrupts the draw.
 func (b *browser) checkCartDuringDeletion() {
 	b.callAPI("POST", b.adminURL+"/v1/skus/import", "sku,on_hand\nglove-1,5\nglove-2,5\n", nil)
 	b.selectSearch("glove", 2)
@@ -95,6 +96,7 @@ func (b *browser) checkCartDuringDeletion() {
 	b.clickButton("Delete 2 SKUs")
 	b.waitFor(`window.releasePause`)
 	b.mustReserve(`{"sku":"glove-2","quantity":1}`)
+	b.callAPI("PATCH", b.adminURL+"/v1/skus/glove-2", `{"low_at":1`+b.drawSince(time.Minute)+`}`, nil)
 	eval[any](b, `releasePause(); 0`)
 	b.waitForRejected("glove-2")
 	b.waitFor(`document.querySelector('#said').textContent === '1 SKU deleted. 1 SKU was not changed and is still selected.'`)

@@ -26,6 +26,28 @@ func (b *browser) checkSummaryOfSafetyStock() {
 	b.fill("dialog[open] [name=safety_stock]", "9")
 	b.clickButton("Save")
 	b.waitForText("SKU vase has too few available units for this safety stock: 9 more needed, 5 available. Set a lower safety stock")
+
+	// The steps of the remedy keep the delivery from a waiting buyer, who would otherwise get it at once.
+	b.callAPI("PUT", b.adminURL+"/v1/skus/urn", `{"on_hand":0}`, nil)
+	b.joinWaitlists("urn")
+	setSafetyStock := func() {
+		b.waitFor(noDialog)
+		b.clickButton("Edit policy")
+		b.fill("dialog[open] [name=safety_stock]", "2")
+		b.clickButton("Save")
+	}
+	b.visitSKU("urn")
+	setSafetyStock()
+	b.waitForText("pause the SKU, restock it, set the safety stock, and resume it.")
+	b.clickButton("Cancel")
+	b.clickButton("Pause urn")
+	b.waitForMessage("urn paused.")
+	b.restockOnPage("urn", "2")
+	b.waitForTexts(".hero .number", "2")
+	setSafetyStock()
+	b.waitForMessage("Policy saved.")
+	b.clickButton("Resume urn")
+	b.expectSKU("urn", `!sku.paused && sku.safety_stock === 2 && sku.waiting === 1`)
 }
 
 func (b *browser) checkSummaryOfFutureCount() {

@@ -48,7 +48,7 @@ func (b *browser) checkLoss() {
 	b.waitForMessage("This left a shortfall of 1 unit.")
 	b.waitForText("Shortfall: 1 unit.")
 	b.screenshotViewport("light-shortfall")
-	b.visit("/#/diary", `document.body.innerText.includes('Adjusted stock by -2 (shortfall allowed)')`)
+	b.visit("/#/diary", `document.body.innerText.includes('Adjusted stock by -2 (recorded as a loss)')`)
 }
 
 // checkLargeOrder looks up an order of 2,000 lines, and expands its lines.

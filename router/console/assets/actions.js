@@ -12,6 +12,7 @@ import {MAX_DROP_SKUS, askForNextDrop, confirmSideEffects, describePaused} from 
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {menu} from './menu.js';
 import {describeIncluded, movementTimeQuestion} from './movement-time.js';
+import {clearWaitlistsButton} from './next-drop.js';
 import {withAllow} from './objections.js';
 import {askWhetherToClear, confirmApartFromWaitlist} from './old-waitlist.js';
 import {askOnObjection, checkChange, confirmCheck, openingNotice, warningsOf} from './opening.js';
@@ -81,10 +82,14 @@ export function tell(/** @type {object} */ r, /** @type {string | Function} */ d
   const undoChange = r.id && r.changed ? () => undo(r.id, said[0]) : null;
   if (retryUndo) say(message, true, retryUndo, RETRY_UNDO);
   else if (isPause && (r.retryable || r.pending_shards)) say(withSalesWarning(message), true, undoChange);
+  else if (warning && r.old_waitlist_skus) say(withClearButton(message, r.old_waitlist_skus), true, undoChange);
   else say(message, r.refused > 0 || r.shortfall > 0 || Boolean(warning), undoChange);
 }
 
 const RETRY_UNDO = 'Retry undo';
+
+// withClearButton returns the message for a postponement, which meets no question about the waitlists that it leaves.
+const withClearButton = (/** @type {string} */ message, /** @type {string[]} */ skus) => el('span', {}, message, ' ', clearWaitlistsButton(skus.length, () => skus));
 
 // undo shows what undoing a change would do, and does it after a confirmation.
 export function undo(id, description, done = 'reverted') {

@@ -1,7 +1,8 @@
 // @ts-check
 // The dialog that deletes SKUs. Before the user confirms, it shows the server's objections and the SKUs that have to stay.
 import {listSelection} from './delivery.js';
-import {objectionList} from './objections.js';
+import {INTERRUPTED_DRAW} from './new-draw.js';
+import {objectionList, withAllow} from './objections.js';
 import {nameSKUs} from './restock-review.js';
 import {Refusal, ask, count, el, json, newKey, text, units} from './ui.js';
 
@@ -37,13 +38,15 @@ function blockedNotice(/** @type {Rejection[]} */ blocked, /** @type {number} */
 
 /**
  * undoPause resumes the SKUs that a deletion has paused but left. A buyer may have reserved one just before its pause.
+ * A draw continues too, because only the turns of a moment have passed. The audit log records every override, so that one needs an objection.
  * @param {string} id identifies the pause.
  * @returns {Promise<string>} the sentence about the SKUs that stay paused, or ''.
  */
 async function undoPause(id) {
+  const send = (allow = '') => json('POST', withAllow('v1/bulk/undo?list_rejected=true', allow), {body: {id}});
   try {
     /** @type {Result} */
-    const {rejected = []} = await json('POST', 'v1/bulk/undo?list_rejected=true', {body: {id}});
+    const {rejected = []} = await send().catch((error) => (error.code === INTERRUPTED_DRAW ? send(INTERRUPTED_DRAW) : Promise.reject(error)));
     const left = rejected.filter(({code}) => code !== 'sku-not-found').map(({sku}) => sku);
     return left.length > 0 ? `The pause of ${nameSKUs(left)} could not be undone.` : '';
   } catch {

@@ -15,7 +15,7 @@ const done = {
   node_down: (n) => [`Node ${n.target.node} down`, true], node_up: (n) => [`Node ${n.target.node} up`],
   pause: () => ['Paused'], resume: () => ['Resumed'],
   restock: (n) => [`Restocked ${units(n.detail?.quantity ?? 0)}`],
-  adjust: (n) => [`Adjusted stock by ${count(n.detail?.delta ?? 0)}${shortfallNote(n.detail)}`], count: (n) => [`Counted ${units(n.detail?.counted ?? 0)}`],
+  adjust: (n) => [`Adjusted stock by ${count(n.detail?.delta ?? 0)}${lossNote(n.detail)}`], count: (n) => [`Counted ${units(n.detail?.counted ?? 0)}`],
   move: (n) => [`Moved ${units(n.detail?.quantity ?? 0)} to ${n.detail?.to_sku}`],
   put_sku: (n) => [n.before || (n.detail && n.detail.on_hand === undefined) ? updatedPolicy(n) : created(n)], patch_sku: (n) => [updatedPolicy(n)], release: () => ['Released a reservation'],
   reset_buyer: () => ['Reset a buyer’s limit'], ship_sku: () => ['Marked as shipped'], import_skus: (n) => [imported(n.detail) + shippedNote(n.detail) + rejectedNote(n.detail)], counts_batch: (n) => [`Counted ${units((n.detail?.counts ?? 0) - (n.detail?.refused ?? 0), 'SKU')}${rejectedNote(n.detail)}`],
@@ -39,7 +39,7 @@ const done = {
 
 const outcomeNote = (n) => (n.unknown ? ' (timed out, outcome unknown)' : n.replayed ? ' (replay, already applied)' : '');
 const allowedNote = (n) => (n.detail?.allow ? ` (objections overridden: ${n.detail.allow.split(',').map(describeOverride).join(', ')})` : '');
-const shortfallNote = (detail) => (detail?.allow_negative ? ' (shortfall allowed)' : '');
+const lossNote = (detail) => (detail?.allow_negative && detail.delta < 0 ? ' (recorded as a loss)' : '');
 const shippedNote = (detail) => (detail?.shipped ? `, ${units(detail.shipped)} marked as shipped` : '');
 const movementTime = ({detail}) => (detail?.happened_at ? `Happened at ${stamp(detail.happened_at)}` : '');
 
@@ -73,7 +73,7 @@ function many({detail: d}) {
   if (d.delete) return `Deleted${skus}`;
   if (d.rules) return `Updated policy${skus && ` for${skus}`} (${rulesInWords(d.rules)})`;
   if (d.delta > 0) return skus ? `Restocked${skus} with ${units(d.delta)} each` : `Restocked ${units(d.delta)}`;
-  if (d.delta) return (skus ? `Adjusted${skus} by ${count(d.delta)} each` : `Adjusted stock by ${count(d.delta)}`) + shortfallNote(d);
+  if (d.delta) return (skus ? `Adjusted${skus} by ${count(d.delta)} each` : `Adjusted stock by ${count(d.delta)}`) + lossNote(d);
   if (d.sold_before) return `Marked${skus} as shipped`;
   return `${d.paused ? 'Paused' : 'Resumed'}${skus}`;
 }

@@ -2,34 +2,27 @@
 // The settings that both an edited export and somebody else have changed.
 import {settingLabel} from './import-rows.js';
 import {pagedTable} from './paged-table.js';
+import {formatPolicyValue} from './policy.js';
 import {POLICY_FIELDS} from './policy-fields.js';
 import {units} from './ui.js';
 
 export const CONFLICT = 'changed-since-export';
 
-// These patterns read the sentence of the objection. A quoted value can contain any of its words.
-const VALUE = String.raw`("(?:[^"\\]|\\.)*"|.+?)`;
-const FIELD = new RegExp(`(.+?) was ${VALUE}, is now ${VALUE}, and is ${VALUE} in the file[;.] `, 'gy');
+/** @typedef {{field: string, exported: string, current: string, edited: string}} FieldConflict Each value is JSON, or empty. */
 
-const WORDS = new Map([['true', 'Yes'], ['false', 'No'], ['empty', 'None']]);
-
-// fieldNamed returns the policy field that the sentence names by its label, if any.
-const fieldNamed = (/** @type {string} */ name) => POLICY_FIELDS.find(({label}) => name === `“${label}”`);
-
-function describeValue(/** @type {string} */ name, /** @type {string} */ value) {
-  const field = fieldNamed(name);
-  if (field?.kind === 'limit' && ['0', 'empty'].includes(value)) return 'No limit';
-  const quoted = value.match(/^"(.*)"$/)?.[1]?.replace(/\\(["\\])/g, '$1');
-  if (quoted === undefined) return WORDS.get(value) ?? value;
-  return field?.choices?.[quoted] ?? (quoted || 'None');
+function describeValue(/** @type {string} */ name, /** @type {string} */ encoded) {
+  const field = POLICY_FIELDS.find((candidate) => candidate.name === name);
+  const value = encoded ? JSON.parse(encoded) : null;
+  if (value === null || value === '') return field?.kind === 'limit' ? 'No limit' : 'None';
+  if (field) return formatPolicyValue(field, value);
+  return typeof value === 'string' ? value : encoded;
 }
 
-// conflictRows returns a row of the table for each field. A sentence with another form is shown as it is.
-function conflictRows(/** @type {string} */ sku, /** @type {string} */ detail) {
-  const fields = detail.replace(`SKU ${sku} has changed since the export: `, '');
-  const rows = [...fields.matchAll(FIELD)].map(([, name = '', ...values]) =>
-    [sku, fieldNamed(name)?.inputLabel ?? settingLabel(name), ...values.map((value) => describeValue(name, value))]);
-  return rows.length > 0 ? rows : [[sku, detail, '', '', '']];
+// conflictRows returns a row of the table for each field. The objection to a deleted SKU has no fields.
+function conflictRows(/** @type {string} */ sku, /** @type {{detail: string, conflicts?: FieldConflict[]}} */ {detail, conflicts}) {
+  if (!conflicts) return [[sku, detail, '', '', '']];
+  return conflicts.map(({field, exported, current, edited}) =>
+    [sku, settingLabel(field), ...[exported, current, edited].map((value) => describeValue(field, value))]);
 }
 
 /**
@@ -43,7 +36,7 @@ export async function findConflicts(results) {
   for await (const {sku = '', problem} of results) {
     const objection = problem?.objections?.find(({code}) => code === CONFLICT);
     if (!objection) continue;
-    rows.push(...conflictRows(sku, objection.detail));
+    rows.push(...conflictRows(sku, objection));
     skuCount++;
   }
   if (skuCount === 0) return null;

@@ -1,7 +1,7 @@
 // @ts-check
 // The questions between the preview of an import and the import itself.
 import {confirmSideEffects} from './drop-dialog.js';
-import {awaitChoice, confirmCheck, openingNotice} from './opening.js';
+import {OLD_WAITLIST, awaitChoice, confirmCheck, openingNotice} from './opening.js';
 import {pagedTable} from './paged-table.js';
 import {ask, count, units} from './ui.js';
 
@@ -32,16 +32,30 @@ export async function confirmNewSKUs(results) {
 }
 
 /**
+ * listOldWaitlists returns the SKUs whose waitlists would be served ahead of their new start.
+ * @param {AsyncIterable<import('./import-rows.js').Result>} results
+ */
+export async function listOldWaitlists(results) {
+  const skus = [];
+  for await (const {sku = '', old_waitlist_entries: entries, problem} of results) {
+    if (entries || problem?.objections?.some(({code}) => code === OLD_WAITLIST)) skus.push(sku);
+  }
+  return skus;
+}
+
+/**
  * confirmImport must precede an import. It throws an AbortError if the user cancels.
  * @param {{warnings?: {code: string, detail: string}[], side_effects?: SideEffects}} dryRun
  * @param {ReturnType<typeof import('./restock-review.js').preorderLimits>} limits must be the same for all attempts to import a delivery.
+ * @param {string[]} [oldWaitlists] are the SKUs about whose waitlists the user has yet to decide.
  */
-export async function confirmImport({warnings = [], side_effects: effects}, limits) {
+export async function confirmImport({warnings = [], side_effects: effects}, limits, oldWaitlists) {
   const detailOf = (/** @type {string} */ wanted) => warnings.find(({code}) => code === wanted)?.detail;
   await confirmCheck({
     warning: detailOf('admits-waiting-buyers'),
     divergence: detailOf('limit-group-diverges'),
-    old_waitlist: detailOf('old-waitlist'),
+    old_waitlist: detailOf(OLD_WAITLIST),
+    old_waitlist_skus: oldWaitlists,
     side_effects: effects,
   });
   await confirmSideEffects(effects, limits);

@@ -9,7 +9,7 @@ import {writeWorkbook} from './workbook.js';
 /**
  * @typedef {object} Problem
  * @property {string} detail
- * @property {{code: string, detail: string}[]} [objections]
+ * @property {{code: string, detail: string, conflicts?: import('./import-conflicts.js').FieldConflict[]}[]} [objections]
  */
 /**
  * @typedef {object} Result is the server's result for one row.
@@ -19,6 +19,7 @@ import {writeWorkbook} from './workbook.js';
  * @property {number} [before]
  * @property {number} [after]
  * @property {number} [shortfall]
+ * @property {number} [old_waitlist_entries]
  * @property {Record<string, any>} [rules]
  * @property {Problem} [problem]
  * @property {{detail: string}} [warning]

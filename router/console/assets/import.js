@@ -7,11 +7,13 @@ import {countDifferenceNotice, countShipments, isShippingUnknown, shipmentTables
 import {countCoverage, emptiesCatalog, isEmptyCount} from './import-coverage.js';
 import {exportEdits, mappingsWithoutBaseline} from './import-edits.js';
 import {asksForCountColumn} from './import-questions.js';
-import {confirmImport, confirmNewSKUs} from './import-review.js';
+import {confirmImport, confirmNewSKUs, listOldWaitlists} from './import-review.js';
 import {describeRules, showAllRows} from './import-rows.js';
 import {offersExistingSKU, similarSKUs} from './import-similar.js';
 import {movementTimeQuestion} from './movement-time.js';
+import {clearWaitlistsButton} from './next-drop.js';
 import {objectionList} from './objections.js';
+import {OLD_WAITLIST} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {reading} from './reading.js';
 import {preorderLimits} from './restock-review.js';
@@ -93,7 +95,7 @@ export function importer(/** @type {() => void} */ done) {
   // A click on the import button takes the focus from the reference. That must not start a preview, which would hide the button.
   const change = (event) => {
     if (event.target.name === 'delivery' && event.target.value === previewedReference) return;
-    if (meaning.contains(event.target)) {
+    if (meaning.contains(event.target) && event.target !== onlyNew.control) {
       objections.show([]);
       coverage.forgetOverride();
     }
@@ -140,6 +142,16 @@ export function importer(/** @type {() => void} */ done) {
     return '';
   };
 
+  // otherAnswer returns the control that makes the override of an objection unnecessary, if there is one.
+  const otherAnswer = (/** @type {{code: string, count: number}} */ reason) => {
+    if (reason.code !== OLD_WAITLIST) return undefined;
+    const button = clearWaitlistsButton(reason.count, () => withPreviewedRows(listOldWaitlists), () => {
+      objections.show([]);
+      look();
+    });
+    return {element: el('p', {}, button), contents: ''};
+  };
+
   // showObjections lists the objections to rows, apart from those that have their own question.
   const showObjections = (s, asksAboutArrival, conflicts) => {
     const describe = (reason) => `${linesOf(reason)}: ${reason.detail}`;
@@ -147,7 +159,7 @@ export function importer(/** @type {() => void} */ done) {
     similar.update(nearMatch ? describe(nearMatch) : '');
     const hasQuestion = (reason) => emptiesCatalog(reason) || reason === nearMatch || reason.code === CONFLICT || (asksAboutArrival && reason.code === 'may-be-counted');
     const reasons = (s?.reasons ?? []).filter((reason) => isObjection(reason) && !hasQuestion(reason));
-    objections.showRemaining([conflicts, ...reasons.map((reason) => ({code: reason.code, detail: describe(reason)}))].filter(Boolean));
+    objections.showRemaining([conflicts, ...reasons.map((reason) => ({code: reason.code, detail: describe(reason), list: otherAnswer(reason)}))].filter(Boolean));
   };
 
   const overrides = () => [...objections.allow().split(','), coverage.allow(), similar.allow()].filter(Boolean);
@@ -184,7 +196,7 @@ export function importer(/** @type {() => void} */ done) {
       throw new Error(`${OUTDATED} Check it, and try again.`);
     });
     if (turn !== latest || element.hidden) throw new DOMException('The preview was changed or closed.', 'AbortError');
-    await use(rows);
+    return use(rows);
   };
 
   // preview returns the summary of a dry run, with its conflicts. It also lists overridden conflicts, because there may be new ones.
@@ -268,12 +280,14 @@ export function importer(/** @type {() => void} */ done) {
     if (!form.reportValidity()) return; // such as half a time
     const [turn, confirmed] = [latest, plan];
     if (!reference.hidden && confirmed.created > 0) await withPreviewedRows(confirmNewSKUs);
+    const asksAboutWaitlists = confirmed.warnings?.some(({code}) => code === OLD_WAITLIST) && !overrides().includes(OLD_WAITLIST);
+    const oldWaitlists = asksAboutWaitlists ? await withPreviewedRows(listOldWaitlists) : undefined;
     // A SKU may have sold out since the preview, or may have another pre-order limit.
     const current = reference.hidden ? confirmed : await send({dry_run: 1});
     if (turn !== latest || element.hidden) return; // The user has changed or closed the preview meanwhile.
     const delivery = form.elements.delivery.value.trim();
     if (!limitsByDelivery.has(delivery)) limitsByDelivery.set(delivery, preorderLimits());
-    await confirmImport({...confirmed, side_effects: current.side_effects}, limitsByDelivery.get(delivery));
+    await confirmImport({...confirmed, side_effects: current.side_effects}, limitsByDelivery.get(delivery), oldWaitlists);
     const description = `Imported ${file.name}.`;
     let s;
     try { s = await send({plan: confirmed.plan}); } catch (error) {
@@ -337,7 +351,7 @@ function initialStock({units: stock, rules}) {
 const status = (outcome, shortfall) => (shortfall > 0 ? fixedBadge(shortfallStatus(shortfall)) : outcome);
 
 // ASKED_WARNINGS come with a question, which the page shows instead.
-const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale'];
+const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale', OLD_WAITLIST];
 
 const shortfallOf = (s) => s.warnings?.find((warning) => warning.code === 'shortfall');
 

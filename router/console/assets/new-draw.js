@@ -2,7 +2,7 @@
 // The part of a resume's dialog that offers a new draw instead of an interrupted one. The server's objection then no longer applies.
 import {readGroup} from './limit-group.js';
 import {objectionList, withAllow} from './objections.js';
-import {askOnObjection, checkChange, openingNotice, warningsOf} from './opening.js';
+import {askOnObjection, checkChange, openingNotice, warningNotices} from './opening.js';
 import {nameSKUs} from './restock-review.js';
 import {checkSchedule, describeNewEnd, saleEndFields} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
@@ -16,6 +16,9 @@ import {el, field, json, newKey, units, when} from './ui.js';
 const DEFAULT_MINUTES_UNTIL_NEW_DRAW = 2;
 const MAX_MINUTES_UNTIL_NEW_DRAW = 24 * 60;
 const MAX_READ_SKUS = 100;
+
+// The server's advice to change all sizes together would resume a defective one.
+const DIVERGENCE = 'The other SKUs of the limit group keep their start, and get no new draw.';
 
 export const INTERRUPTED_DRAW = 'interrupted-draw';
 
@@ -57,35 +60,54 @@ async function readSchedules(/** @type {string[]} */ skus) {
 }
 
 // findSharedStart returns the start of the next draw in the limit group of the SKUs. It returns undefined if they are not all in
-// one group, or if that group has no such draw or cannot be read.
+// one group, or if that group cannot be read. A draw after the latest possible new draw belongs to another drop, and does not count.
 async function findSharedStart(/** @type {{limit_group?: string}[]} */ skus = []) {
   const [name, ...otherNames] = new Set(skus.map((sku) => sku.limit_group));
   if (!name || otherNames.length > 0) return undefined;
   const group = await readGroup(name).catch(() => null);
   const starts = group?.data.flatMap(({draw_seconds: seconds, sale_starts_at: start}) => (seconds && start ? start : []));
-  return starts?.toSorted().find((start) => Date.parse(start) > serverNow());
+  const latest = minutesAfter(serverNow(), MAX_MINUTES_UNTIL_NEW_DRAW);
+  return starts?.toSorted().find((start) => Date.parse(start) > serverNow() && start <= latest);
 }
 
-// readWarnings returns the warnings about a new draw. The server's advice to change all sizes together would resume a defective one.
-async function readWarnings(/** @type {string[]} */ skus, /** @type {string} */ start) {
-  const check = await checkChange({skus, rules: {sale_starts_at: start}});
-  const divergence = check.divergence && 'The other SKUs of the limit group keep their start, and get no new draw.';
-  return warningsOf({...check, warning: '', divergence});
+/**
+ * startFields returns the controls for the start of a new draw, and the function that calculates that start.
+ * @param {string | undefined} sharedStart
+ * @param {boolean} diverges says that a start of their own sets the SKUs apart from their limit group.
+ */
+function startFields(sharedStart, diverges) {
+  const delay = field('Minutes until the new draw starts',
+    {name: 'minutes', type: 'number', required: true, min: 1, max: MAX_MINUTES_UNTIL_NEW_DRAW, value: DEFAULT_MINUTES_UNTIL_NEW_DRAW},
+    'Every buyer gets a new turn. Existing reservations are kept.');
+  const own = el('fieldset.new-draw', {}, diverges ? openingNotice(DIVERGENCE) : null, delay);
+  const share = el('input', {name: 'share', type: 'checkbox', checked: Boolean(sharedStart), onchange: showOwn});
+  const shareOption = sharedStart ? el('label.option', {}, share, ` Start ${when(sharedStart)}, together with the draw of the product’s other SKUs`) : null;
+
+  function showOwn() {
+    own.disabled = share.checked;
+    own.hidden = share.checked;
+  }
+
+  function startFor(/** @type {number} */ now) {
+    if (!sharedStart || !share.checked) return minutesAfter(now, Number(delay.control.value));
+    if (Date.parse(sharedStart) > now) return sharedStart;
+    share.checked = false;
+    shareOption.remove();
+    showOwn();
+    throw new Error('Nothing was resumed, because the draw of the other SKUs has started meanwhile. Enter the minutes until the new draw.');
+  }
+
+  showOwn();
+  return {elements: [shareOption, own], startFor, focus: () => (sharedStart ? share : delay.control).focus()};
 }
 
 // newDrawQuestion returns the question for SKUs with an interrupted draw. Its element emits "change" when the answer changes.
 export async function newDrawQuestion(/** @type {string[]} */ skus) {
-  const schedules = await readSchedules(skus);
-  const sharedStart = await findSharedStart(schedules);
-  const warnings = await readWarnings(skus, sharedStart ?? minutesAfter(serverNow(), DEFAULT_MINUTES_UNTIL_NEW_DRAW));
+  const usualStart = minutesAfter(serverNow(), DEFAULT_MINUTES_UNTIL_NEW_DRAW);
+  const [schedules, check] = await Promise.all([readSchedules(skus), checkChange({skus, rules: {sale_starts_at: usualStart}})]);
+  const timing = startFields(await findSharedStart(schedules), Boolean(check.divergence));
   const end = saleEndFields(schedules);
-  const delay = field('Minutes until the new draw starts',
-    {name: 'minutes', type: 'number', required: true, min: 1, max: MAX_MINUTES_UNTIL_NEW_DRAW, value: DEFAULT_MINUTES_UNTIL_NEW_DRAW},
-    'Every buyer gets a new turn. Existing reservations are kept.');
-  const timing = sharedStart ? el('p', {}, `The new draw starts ${when(sharedStart)}, together with that of the product’s other SKUs.`) : delay;
-  const startFor = (/** @type {number} */ now) =>
-    (sharedStart && Date.parse(sharedStart) > now ? sharedStart : minutesAfter(now, Number(delay.control.value)));
-  const fields = el('fieldset.new-draw', {}, ...warnings.map(openingNotice), timing, end.element);
+  const fields = el('fieldset.new-draw', {}, ...warningNotices({...check, warning: '', divergence: ''}), ...timing.elements, end.element);
   const objections = objectionList();
   objections.show([{
     code: INTERRUPTED_DRAW,
@@ -101,12 +123,12 @@ export async function newDrawQuestion(/** @type {string[]} */ skus) {
     /** @type {HTMLElement} */
     element: el('div.new-draw', {}, objections.element, fields),
     allow: objections.allow,
-    focus: () => delay.control.focus(),
+    focus: timing.focus,
 
     // schedule starts the new draw, and returns the end of the resume's success message.
     async schedule() {
       const rules = end.rules();
-      const start = await scheduleNewDraw(skus, startFor, rules);
+      const start = await scheduleNewDraw(skus, timing.startFor, rules);
       return `, with a new draw that starts ${when(start)}. ${describeNewEnd(rules)}`.trim();
     },
   };

@@ -7,7 +7,8 @@ import {el} from './ui.js';
  * @typedef {object} Objection
  * @property {string} code
  * @property {string} detail
- * @property {{element: HTMLElement, contents: string}} [list] shows what an override covers.
+ * @property {string[]} [skus] are the first SKUs that meet the objection.
+ * @property {{element: HTMLElement, contents: string}} [list] shows what an override covers, or offers another answer.
  */
 
 // describeOverride names an overridden objection by its checkbox. Without one, it returns the words of the code.

@@ -1,11 +1,9 @@
 // @ts-check
 // A new start for SKUs that still have a waitlist, whose buyers would be served ahead of all others.
-import {awaitChoice, confirmCheck, openingNotice} from './opening.js';
+import {awaitChoice, confirmOtherFindings, joinCodes, openingNotice, waitlistObjectionOf} from './opening.js';
 import {ask} from './ui.js';
 
 /** @typedef {import('./opening.js').Check} Check */
-
-const OLD_WAITLIST = 'old-waitlist';
 
 /**
  * askWhetherToClear returns whether the user wants to continue with “Next drop”, which can clear the waitlists.
@@ -26,8 +24,5 @@ export function askWhetherToClear({old_waitlist: warning = ''}) {
 // confirmApartFromWaitlist is confirmCheck for a user who has decided about the waitlists. The audit log records every allowed
 // objection, so the result has that about a waitlist only if the check does.
 export async function confirmApartFromWaitlist(/** @type {Check} */ check) {
-  const {objections = []} = check;
-  const others = objections.filter(({code}) => code !== OLD_WAITLIST);
-  const allowed = await confirmCheck({...check, objections: others, old_waitlist: '', emergency: false});
-  return [others.length < objections.length && OLD_WAITLIST, allowed].filter(Boolean).join(',');
+  return joinCodes(waitlistObjectionOf(check)?.code, await confirmOtherFindings(check));
 }

@@ -1,6 +1,7 @@
 // The question before a change to which the server objects, or about which it warns: the change admits waiting buyers, makes the
 // SKUs of a limit group differ, joins the group of other SKUs, or schedules a start behind a waitlist.
 // If the user cancels, the functions here throw an AbortError, which leaves an underlying form open.
+import {askToClearWaitlists, clearLabel, clearWaitlistsButton} from './next-drop.js';
 import {objectionList, objectionsOf} from './objections.js';
 import {describeSharedGroups} from './shared-groups.js';
 import {ask, el, json} from './ui.js';
@@ -8,9 +9,11 @@ import {ask, el, json} from './ui.js';
 /** @typedef {import('./objections.js').Objection} Objection */
 /**
  * @typedef {{objections?: Objection[], warning?: string, interrupted_draws?: string[], divergence?: string, old_waitlist?: string,
- *   side_effects?: {shared_groups?: string[]}, emergency?: boolean, hasFailed?: boolean}} Check
+ *   old_waitlist_skus?: string[], side_effects?: {shared_groups?: string[]}, emergency?: boolean, hasFailed?: boolean}} Check
  */
 /** @typedef {{skus?: string[], paused?: boolean, rules?: Record<string, any>}} Change */
+
+export const OLD_WAITLIST = 'old-waitlist';
 
 /**
  * checkChange returns the server's check of a bulk request. A failed check becomes a warning, so that the user can still decide.
@@ -53,9 +56,19 @@ export function warningsOf({objections = [], warning, divergence, old_waitlist: 
   return [
     objects('start-in-past') || objects('interrupted-draw') ? '' : warning,
     divergence,
-    objects('old-waitlist') ? '' : oldWaitlist,
+    objects(OLD_WAITLIST) ? '' : oldWaitlist,
   ].filter(Boolean);
 }
+
+// oldWaitlistNotice returns the warning about old waitlists with the button that clears them. It disappears once they are empty.
+function oldWaitlistNotice(/** @type {Check} */ {old_waitlist: warning, old_waitlist_skus: skus = []}) {
+  const notice = el('div.notice.warning.with-button', {}, el('p', {}, warning), clearWaitlistsButton(skus.length, () => skus, () => notice.remove()));
+  return notice;
+}
+
+// warningNotices returns the elements for the warnings of a preview.
+export const warningNotices = (/** @type {Check} */ check) =>
+  warningsOf(check).map((warning) => (warning === check.old_waitlist ? oldWaitlistNotice(check) : openingNotice(warning)));
 
 /**
  * confirmRisk asks before a step that may do harm. Its main button cancels.
@@ -75,12 +88,32 @@ export function confirmRisk({title, label}, warnings) {
 }
 
 // questionFor returns the title and the button for the most serious warning of a check.
-function questionFor(/** @type {Check} */ {warning, divergence, side_effects: effects, hasFailed}) {
+function questionFor(/** @type {Check} */ {warning, side_effects: effects, hasFailed}) {
   if (hasFailed) return {title: 'Apply this change without a check?', label: 'Apply without a check'};
   if (warning) return {title: 'Admit waiting buyers?', label: 'Admit buyers'};
   if (effects?.shared_groups) return {title: 'Share the limit with other SKUs?', label: 'Share the limit'};
-  if (divergence) return {title: 'Let the SKUs of a limit group differ?', label: 'Change anyway'};
-  return {title: 'Serve the old waitlist first?', label: 'Schedule anyway'};
+  return {title: 'Let the SKUs of a limit group differ?', label: 'Change anyway'};
+}
+
+// waitlistObjectionOf returns the objection about an old waitlist, if a check has one.
+export const waitlistObjectionOf = (/** @type {Check} */ {objections = []}) => objections.find(({code}) => code === OLD_WAITLIST);
+
+// joinCodes combines values of the parameter "allow".
+export const joinCodes = (/** @type {(string | undefined)[]} */ ...values) => values.filter(Boolean).join(',');
+
+// decideAboutWaitlists asks whether to clear the old waitlists of a check, if it has any. It returns the value of the parameter "allow".
+async function decideAboutWaitlists(/** @type {Check} */ check) {
+  const objection = waitlistObjectionOf(check);
+  const skus = check.old_waitlist_skus ?? objection?.skus;
+  if (!skus) return '';
+  const clear = () => awaitChoice((onCleared) => askToClearWaitlists(skus, {onCleared}));
+  return await awaitChoice((resolve) => ask({
+    title: 'Serve the old waitlist first?',
+    fields: [openingNotice(check.old_waitlist || objection.detail)],
+    send: clearLabel(skus.length),
+    done: () => clear().then(() => resolve('')),
+    alternative: {label: 'Serve the waitlist first', choose: () => resolve(objection?.code ?? '')},
+  }));
 }
 
 /**
@@ -91,13 +124,20 @@ function questionFor(/** @type {Check} */ {warning, divergence, side_effects: ef
  */
 export async function confirmCheck(check) {
   if (check.emergency) return '';
-  const warnings = [await describeSharedGroups(check.side_effects?.shared_groups), ...warningsOf(check)].filter(Boolean);
-  if (!check.objections?.length) {
+  // Clearing a waitlist can't be undone, so that question comes last.
+  return joinCodes(await confirmOtherFindings(check), await decideAboutWaitlists(check));
+}
+
+// confirmOtherFindings is the part of confirmCheck that is not about waitlists.
+export async function confirmOtherFindings(/** @type {Check} */ check) {
+  const others = (check.objections ?? []).filter(({code}) => code !== OLD_WAITLIST);
+  const warnings = [await describeSharedGroups(check.side_effects?.shared_groups), ...warningsOf({...check, old_waitlist: ''})].filter(Boolean);
+  if (others.length === 0) {
     if (warnings.length > 0) await confirmRisk(questionFor(check), warnings);
     return '';
   }
   const objections = objectionList();
-  objections.show(check.objections);
+  objections.show(others);
   return await awaitChoice((resolve) => ask({
     title: 'Apply this change anyway?',
     send: 'Apply change',
@@ -123,7 +163,6 @@ export async function askOnObjection(send, allow = '') {
   } catch (error) {
     const objections = objectionsOf(error);
     if (objections.length === 0) throw error;
-    const added = await confirmCheck({objections});
-    return askOnObjection(send, allow ? `${allow},${added}` : added);
+    return askOnObjection(send, joinCodes(allow, await confirmCheck({objections})));
   }
 }

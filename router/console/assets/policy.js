@@ -13,7 +13,7 @@ function fieldsOf(/** @type {SKU} */ sku) {
 }
 
 // formatPolicyValue returns the text for a field's value.
-function formatPolicyValue(/** @type {PolicyField} */ f, /** @type {any} */ value) {
+export function formatPolicyValue(/** @type {PolicyField} */ f, /** @type {any} */ value) {
   if (f.kind === 'limit' && !value) return 'No limit';
   if (f.kind === 'boolean') return value ? 'Yes' : 'No';
   if (value === null) return 'none';

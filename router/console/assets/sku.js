@@ -126,7 +126,8 @@ function rules(name, shown) {
   async function continueWithDrop(patch) {
     const {sale_starts_at: _start, sale_ends_at: _end, draw_seconds: _draw, ...others} = patch;
     if (Object.keys(others).length > 0) {
-      sku = await save(others, await confirmCheck(await checkChange({skus: [name], rules: others})));
+      const {metadata: _metadata, ...checked} = others; // The check takes only a policy.
+      sku = await save(others, await confirmCheck(await checkChange({skus: [name], rules: checked})));
       keys.clear();
       say('Policy saved, apart from the start, the end and the draw.');
     }

@@ -123,7 +123,7 @@ export function trouble(p) {
   return [el('b', {}, p.what), p.since ? ` Since ${stamp(p.since)}.` : '', ` ${p.do}`, ...command, ...more];
 }
 
-// say tells what became of something that the user did. undo takes it back, if that is possible.
+// say tells what became of something that the user did, as a text or an element. undo takes it back, if that is possible.
 let quiet;
 export function say(message, bad = false, undo = null, undoLabel = 'Undo') {
   const said = document.getElementById('said');

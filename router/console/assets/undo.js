@@ -1,8 +1,8 @@
 // The dialog that shows what an undo would do, and asks for confirmation.
 import {live} from './live.js';
-import {INTERRUPTED_DRAW, interruptedDrawsOf, newDrawQuestion} from './new-draw.js';
+import {interruptedDrawsOf, newDrawQuestion} from './new-draw.js';
 import {objectionList} from './objections.js';
-import {checkChange, openingNotice, warningsOf} from './opening.js';
+import {warningNotices} from './opening.js';
 import {READY_PREORDERS_ADVICE, shortfallNotice} from './shortfall.js';
 import {ask, count, el, json, units} from './ui.js';
 
@@ -14,7 +14,8 @@ const MAX_LISTED_REJECTIONS = 100;
 // or gives them a new draw.
 export async function confirmUndo(id, description, apply) {
   const preview = await json('POST', 'v1/bulk/undo?dry_run=true&list_rejected=true', {body: {id}});
-  const newDraw = await offerNewDraw(preview);
+  const interrupted = interruptedDrawsOf(preview);
+  const newDraw = interrupted.length > 0 ? await newDrawQuestion(interrupted) : undefined;
   if (document.querySelector('dialog[open]')) return; // The user clicked twice, or has moved on.
   if (newDraw) {
     askWithNewDraw(description, preview, newDraw, apply);
@@ -30,7 +31,7 @@ export async function confirmUndo(id, description, apply) {
       el('p', {}, describeEffect(preview)),
       canUndo && !preview.paused ? saleNotice(preview) : null,
       objections.element,
-      ...warningsOf(preview).map(openingNotice),
+      ...warningNotices(preview),
       shortfallNotice(preview),
       preorderNotice(preview),
       rejectionNotice(preview),
@@ -42,14 +43,6 @@ export async function confirmUndo(id, description, apply) {
       return apply(objections.allow(), preview.paused ? 'paused' : undefined);
     },
   });
-}
-
-// offerNewDraw returns the question for the undo of a pause that has interrupted draws, if the preview names all their SKUs.
-async function offerNewDraw({objections = []}) {
-  const objection = objections.find(({code}) => code === INTERRUPTED_DRAW);
-  if (!objection?.skus || objection.skus.length < objection.count) return undefined;
-  const skus = interruptedDrawsOf(await checkChange({skus: objection.skus, paused: false}));
-  return skus.length > 0 ? newDrawQuestion(skus) : undefined;
 }
 
 function askWithNewDraw(description, preview, newDraw, apply) {
