@@ -21,7 +21,7 @@ func TestStockEqualsShelf(t *testing.T) {
 	t.Parallel()
 	b := &shelfTest{browser: openBrowser(t, startDevCluster(t, "--nodes", "1"))}
 	file := "sku,on_hand\n"
-	for _, sku := range strings.Fields("copied v-4 edited today late typed recount unreported n-4 lost dated filed empty-1 empty-2") {
+	for sku := range strings.FieldsSeq("copied v-4 edited today late typed recount unreported n-4 lost dated filed empty-1 empty-2") {
 		file += sku + ",100\n"
 	}
 	for i := range pagedSKUs {
