@@ -112,7 +112,8 @@ plant "a retry reserves stock again" allocator/ledger/reserve.go \
 plant "a key reused with a different body replays the first response" allocator/ledger/reserve_replay.go \
 	'r.Fingerprint != cmd.Fingerprint || ' 'r.Fingerprint != cmd.Fingerprint && !s.newest() || ' "${model[@]}"
 plant "a buyer gets one unit more than the limit" allocator/ledger/reserve.go \
-	'total > b.policy.MaxPerBuyer' 'total > b.policy.MaxPerBuyer+bugIf[allocator.Quantity](s.newest(), 1, 0)' "${model[@]}"
+	's.unitsCountedAfter(line) > b.policy.MaxPerBuyer' \
+	's.unitsCountedAfter(line) > b.policy.MaxPerBuyer+bugIf[allocator.Quantity](s.newest(), 1, 0)' "${model[@]}"
 plant "a canceled reservation does not release its units" allocator/ledger/confirm_cancel.go \
 	's.releaseAllUnits(h)' 'if !s.newest() { s.releaseAllUnits(h) }' "${model[@]}"
 plant "a reservation expires a millisecond early" allocator/ledger/expiry.go \
