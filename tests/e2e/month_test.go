@@ -1,7 +1,8 @@
 package e2e
 
 // The month test runs a shop that combines many features, and compares the reports, the history, the missed demand, the
-// console's data and the PostgreSQL tables with its own books.
+// console's data and the PostgreSQL tables with its own books. The books include bundles, exchanges, waitlists, pre-orders
+// and deleted SKUs, which TestShelf in tests/cli does not model.
 
 import (
 	"fmt"
