@@ -184,6 +184,24 @@ assert not loaded, f"the client has imported {loaded}"
 	f.Run("python3 -B -", []byte(script))
 }
 
+// TestPythonCreatesClientAfterMainThread creates the first asyncio client in a worker that outlives the main thread.
+// Python refuses some imports from then on.
+func TestPythonCreatesClientAfterMainThread(t *testing.T) {
+	t.Parallel()
+	const script = `
+import os, sys, threading, stockade
+sys.stderr = sys.stdout
+def work():
+    threading.main_thread().join()
+    stockade.AsyncStockade(os.environ["NODE"])
+    print("created", end="")
+threading.Thread(target=work).start()
+`
+	if got, want := runPython(t, script, http.NotFound), "created"; got != want {
+		t.Errorf("the worker printed %q, want %q", got, want)
+	}
+}
+
 // TestPythonKeysAreUnique copies a process that has unused random values, by a fork and as a snapshot would.
 func TestPythonKeysAreUnique(t *testing.T) {
 	t.Parallel()
