@@ -14,6 +14,7 @@ from typing import Any
 PLAIN_HEAD = re.compile(
     rb"HTTP/1\.1 (?!204|304)([2-5][0-9][0-9]) ([ -~]*)\r\n((?:[A-Za-z0-9-]+: [!-~][ -~]*\r\n){1,99})\r\n"
 )
+MAX_PLAIN_HEAD_BYTES = 4096  # Such a head exceeds neither http.client's limit for a line, nor int's limit for digits.
 
 
 class Response(HTTPResponse):
@@ -27,7 +28,7 @@ class Response(HTTPResponse):
 
     def _begin_plain(self) -> bool:
         """Reads a plain head that has arrived whole, and that states the body's length. Otherwise, it reads nothing."""
-        head = PLAIN_HEAD.match(self.fp.peek(1))
+        head = PLAIN_HEAD.match(self.fp.peek(1), 0, MAX_PLAIN_HEAD_BYTES)
         if not head or self._method == "HEAD" or self.debuglevel > 0:
             return False
         headers = HTTPMessage()
