@@ -59,7 +59,7 @@ func (r *Router) preparePatch(ctx context.Context, req *PatchSKURequest, a *Atte
 		return err
 	}
 	put.Tracked = cmp.Or(put.Tracked, a.Before.Settings.Tracked)
-	if errs := put.Validate(); len(errs) > 0 { // Some errors show only in the complete policy.
+	if errs := plan.ValidatePolicy(&a.Before.Settings, &put.PatchSKURequest); len(errs) > 0 {
 		return &Invalid{errs}
 	}
 	patched, err := r.checkedPutCommand(ctx, &put)

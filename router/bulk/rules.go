@@ -96,8 +96,8 @@ func (e rulesEdit) sendRevert(ctx context.Context, sku *allocator.BucketReport, 
 // policyHasValues reports whether a SKU's policy already has the values of a step.
 func policyHasValues(sku *allocator.BucketReport, values api.MergePatch) bool {
 	current := router.SettingsAsPatch(sku)
-	wanted, _ := policyWithValues(sku, values) // An earlier release may have stored a policy that is invalid now.
-	return policy.Diff(&current, &wanted) == ""
+	wanted, err := policyWithValues(sku, values)
+	return err == nil && policy.Diff(&current, &wanted) == ""
 }
 
 // policyWithValues returns a SKU's policy with the values of a step, which come from policy.Diff. Unlike a merge
@@ -105,7 +105,8 @@ func policyHasValues(sku *allocator.BucketReport, values api.MergePatch) bool {
 func policyWithValues(sku *allocator.BucketReport, values api.MergePatch) (api.PatchSKURequest, error) {
 	// Stockade has encoded all of this JSON itself, so no conversion can fail.
 	var fields map[string]json.RawMessage
-	text, _ := json.Marshal(router.SettingsAsPatch(sku))
+	current := router.SettingsAsPatch(sku)
+	text, _ := json.Marshal(current)
 	_ = json.Unmarshal(text, &fields)
 	_ = json.Unmarshal([]byte(values), &fields)
 	maps.DeleteFunc(fields, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
@@ -115,7 +116,7 @@ func policyWithValues(sku *allocator.BucketReport, values api.MergePatch) (api.P
 	if settings.Metadata != nil { // Encoding has escaped some characters.
 		_ = settings.Metadata.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
 	}
-	return settings, validatePolicy(&settings)
+	return settings, validatePolicy(&current, &settings)
 }
 
 // putPolicy replaces the policy of a SKU that still has the reported version.
@@ -130,13 +131,14 @@ func putPolicy(ctx context.Context, r *router.Router, sku *allocator.BucketRepor
 
 // applyAndValidate applies rules to the policy of a SKU. The error is a *router.Invalid.
 func applyAndValidate(rules *policy.Patch, settings *api.PatchSKURequest) error {
+	before := *settings
 	rules.Apply(settings)
-	return validatePolicy(settings)
+	return validatePolicy(&before, settings)
 }
 
-// validatePolicy returns a *router.Invalid if the fields of a complete policy contradict each other.
-func validatePolicy(settings *api.PatchSKURequest) error {
-	if errs := plan.ValidatePolicy(settings); len(errs) > 0 {
+// validatePolicy returns a *router.Invalid if the fields of a complete policy contradict each other after an edit.
+func validatePolicy(before, after *api.PatchSKURequest) error {
+	if errs := plan.ValidatePolicy(before, after); len(errs) > 0 {
 		return &router.Invalid{Errors: errs}
 	}
 	return nil

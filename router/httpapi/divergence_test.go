@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/plan"
 )
@@ -44,6 +45,22 @@ func TestBulkChangeKeepsTheLimitOfAGroup(t *testing.T) {
 		t.Errorf("removing the limit of a group returned %+v, want both sizes to be rejected", result)
 	}
 	h.do("PATCH", "/v1/skus/shoe-41", `{"low_at":1}`).wantStatus(http.StatusOK)
+}
+
+// TestSaleEndsInAGroupWithoutLimit has a policy that a bulk change of an earlier release could store.
+func TestSaleEndsInAGroupWithoutLimit(t *testing.T) {
+	h := newHarness(t)
+	stored := &router.PutSKURequest{SKU: "mug"}
+	stored.LimitGroup = "cups"
+	if _, err := h.router.PutSKU(t.Context(), stored); err != nil {
+		t.Fatal(err)
+	}
+	const end = `{"sale_ends_at":"2020-01-01T00:00:00Z"}`
+	ended := h.postBulk("", `{"skus":["mug"],"rules":`+end+`}`)
+	h.wantCounts("the end of the sale", bulkCounts(ended), 1, 0, 0)
+	h.previewAndUndo(ended, 1, 0, 0)
+	h.do("PATCH", "/v1/skus/mug", end).wantStatus(http.StatusOK)
+	h.do("PATCH", "/v1/skus/mug", `{"limit_group":"bowls"}`).wantStatus(http.StatusBadRequest)
 }
 
 func TestCheckWarnsAboutANewSize(t *testing.T) {

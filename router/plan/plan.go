@@ -159,16 +159,21 @@ func (p *Plan) newPolicy() *api.PatchSKURequest {
 	}
 	settings := p.After.Settings
 	p.Change.Rules.Apply(&settings)
-	if errs := ValidatePolicy(&settings); errs != nil {
+	if errs := ValidatePolicy(&p.After.Settings, &settings); errs != nil {
 		p.reject(Rejection{Errors: errs})
 		return nil
 	}
 	return &settings
 }
 
-// ValidatePolicy checks that the fields of a complete policy do not contradict each other. The rules are those of a PUT.
-func ValidatePolicy(settings *api.PatchSKURequest) []api.FieldError {
-	put := api.PutSKURequest{PatchSKURequest: *settings}
+// ValidatePolicy checks that the fields of a complete policy do not contradict each other after an edit. The rules are those
+// of a PUT, except that a SKU may stay in a limit group in which it already lacks a limit. Earlier releases stored such
+// policies, and they must not block the end of a sale or an undo.
+func ValidatePolicy(before, after *api.PatchSKURequest) []api.FieldError {
+	put := api.PutSKURequest{PatchSKURequest: *after}
+	if before.MaxPerBuyer == 0 && before.LimitGroup == after.LimitGroup {
+		put.LimitGroup = ""
+	}
 	return put.Validate()
 }
 
