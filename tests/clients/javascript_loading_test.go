@@ -27,7 +27,8 @@ func TestJavaScriptLoading(t *testing.T) {
 	}
 	// With --install-links, npm copies only the files that package.json lists.
 	project.Run(`npm install --no-audit --no-fund --install-links "$CLONE"`, nil)
-	project.Run(`mkdir stockade && tar -c -C "$CLONE" --exclude node_modules router/client/typescript | tar -x -C stockade`, nil)
+	// The name of the clone has characters that a URL may or may not escape.
+	project.Run(`mkdir 'stockade~[1]' && tar -c -C "$CLONE" --exclude node_modules router/client/typescript | tar -x -C 'stockade~[1]'`, nil)
 
 	for _, c := range []struct{ name, runtime, command string }{
 		{"Node.js", "", `node shop.mjs "$STOCKADE_URL"`},
