@@ -19,7 +19,7 @@ var syntaxByGeneratedFile = map[string]typeSyntax{
 	"typescript/src/operations.cjs": {}, // JavaScript has no types.
 	"typescript/stockade.d.cts":     typeScriptSyntax,
 	"python/stockade/api.py":        pythonSyntax,
-	"python/stockade/models.py":     pythonSyntax,
+	"python/stockade/api_types.py":  pythonSyntax,
 	"php/src/Stockade.php":          phpDocSyntax,
 }
 

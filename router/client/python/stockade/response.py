@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from http.client import HTTPMessage, HTTPResponse
+from io import BufferedReader
 from typing import Any
 
 # A complete head without folded lines, whose status allows a body.
@@ -23,7 +24,8 @@ class Response(HTTPResponse):
     _method: str  # The base class sets it.
 
     def begin(self, **options: Any) -> None:
-        if not self._begin_plain():
+        is_socket_file = type(self.fp) is BufferedReader  # The file of a mocked socket may lack peek.
+        if not (is_socket_file and self._begin_plain()):
             super().begin(**options)
 
     def _begin_plain(self) -> bool:
