@@ -62,7 +62,10 @@ function requireDefined(fields, name) {
  * @type {(options: unknown, shape: Shape) => Record<string, unknown>}
  */
 function fieldsOfOptions(options, shape) {
-  if (!isRecord(options)) throw new TypeError(`invalid options: expected an object with named fields, but got ${describeValue(options)}`)
+  if (!isRecord(options)) {
+    const advice = typeof options === 'number' && 'if_match' in shape ? '. Pass a revision as if_match' : ''
+    throw new TypeError(`invalid options: expected an object with named fields, but got ${describeValue(options)}${advice}`)
+  }
   if (typeof options.toJSON !== 'function') return isPlain(options) ? options : fieldsOfInstance(options, shape)
   const jsonForm = options.toJSON()
   const fields = fieldsOfInstance(options, shape)
