@@ -69,8 +69,7 @@ func (b *chainBuyers) buyDuring(work func()) (tally checkoutTally) {
 	defer func() { // The work can also end the benchmark.
 		close(done)
 		running.Wait()
-		b.total.latencies = append(b.total.latencies, tally.latencies...)
-		b.total.failed += tally.failed
+		b.total.add(tally)
 	}()
 	work()
 	return tally
@@ -82,6 +81,11 @@ func (b *chainBuyers) checkOut(key, sku string) error {
 		_, err = b.client.Confirm(b.Context(), held.ID)
 	}
 	return err
+}
+
+func (t *checkoutTally) add(other checkoutTally) {
+	t.latencies = append(t.latencies, other.latencies...)
+	t.failed += other.failed
 }
 
 // String formats the cells for the number of checkouts, the failures, the p50, the p99 and the slowest checkout.

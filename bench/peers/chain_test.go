@@ -18,64 +18,121 @@ const (
 
 var chainStores = intFromEnv("PEERS_STORES", 300)
 
+// chainRun is a chain of stores on a cluster of its own, with the measurements of its work.
+type chainRun struct {
+	*chain
+	name    string
+	buyers  *chainBuyers
+	titles  []string // The keys of results, in the order of the table.
+	results map[string]*chainResult
+}
+
+// chainResult describes all repetitions of one kind of work.
+type chainResult struct {
+	seconds, cpuSeconds samples
+	checkouts           checkoutTally
+}
+
 // measureChain runs a chain of stores, and a small chain for comparison, on each build.
 func (b *benchmark) measureChain() {
 	var rows []string
 	for _, binary := range b.builds {
-		for _, stores := range slices.Compact([]int{smallChainStores, chainStores}) {
-			rows = append(rows, b.runChain(binary, stores)...)
-		}
+		rows = append(rows, b.compareChains(binary)...)
 	}
 	headings := []string{"chain", "work", "seconds", "nodes' CPU time, s", "checkouts", "failed", "p50, ms", "p99, ms", "slowest, ms"}
 	fmt.Printf("\n| %s |\n%s|\n%s\n", strings.Join(headings, " | "), strings.Repeat("|---", len(headings)), strings.Join(rows, "\n"))
 }
 
-// runChain measures each kind of work on a new cluster, records the memory, and verifies the stock. It returns the rows of the table.
-func (b *benchmark) runChain(binary build, stores int) (rows []string) {
-	c := b.startCluster(binary, 1)
-	defer c.kill()
-	c.awaitStableLeaders()
-	shop := newChain(c, binary.program, stores)
-	buyers := newChainBuyers(c)
-	defer buyers.client.Close()
-	name := fmt.Sprintf("%s%d stores", binary.label, stores)
+// compareChains measures each kind of work in both chains, and returns the rows of the table.
+func (b *benchmark) compareChains(binary build) []string {
+	small := b.startChain(binary, smallChainStores)
+	defer small.stop()
+	large := b.startChain(binary, chainStores)
+	defer large.stop()
 
-	measure := func(title string, repetitions int, work func(repetition int)) {
-		var seconds, cpuSeconds samples
-		checkouts := buyers.buyDuring(func() {
-			for repetition := range repetitions {
-				began, usedBefore := time.Now(), b.cpuTime(c.processes...)
-				work(repetition)
-				seconds = append(seconds, time.Since(began).Seconds())
-				cpuSeconds = append(cpuSeconds, (b.cpuTime(c.processes...) - usedBefore).Seconds())
-			}
-		})
-		rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s | %s |", name, title, seconds, cpuSeconds, checkouts))
-		b.Logf("%s, %s: %s s", name, title, seconds)
+	small.importFirstFile()
+	large.importFirstFile()
+	compareCounts(small, large, "One store's count", (*chain).countStore)
+	compareCounts(small, large, "One store's count with a new product", func(shop *chain, store int) {
+		shop.addProduct(store)
+		shop.countStore(store)
+	})
+	for _, run := range []*chainRun{small, large} {
+		run.measureAllStores("All stores' counts", run.countStore)
+		run.measureAllStores("A day's till sales", run.reportTillSales)
+		b.record(float64(b.liveMemory(run.Servers))/1e6, "%s: a node's live heap and stacks, MB", run.name)
+		b.record(float64(b.peakMemory(run.processes))/1e6, "%s: the highest resident memory of a node, MB", run.name)
+		run.verifyStock(run.buyers.total)
 	}
-	catalogFile := shop.writeCatalogFile()
-	measure("First import", 1, func(int) { shop.importCatalog(catalogFile) })
-	buyers.skus = shop.stockedSKUs()
-	c.flushSalesHistory() // The history of the import would otherwise be written during the first counts.
-	measure("One store's count", rounds*countsPerRound, func(i int) { shop.countStore(i % stores) })
-	measure("One store's count with a new product", rounds*countsPerRound, func(i int) {
-		shop.addProduct(i % stores)
-		shop.countStore(i % stores)
-	})
-	measure("All stores' counts", 1, func(int) {
-		for store := range stores {
-			shop.countStore(store)
-		}
-	})
-	measure("A day's till sales", 1, func(int) {
-		for store := range stores {
-			shop.reportTillSales(store)
-		}
-	})
+	return slices.Concat(small.rows(), large.rows())
+}
 
-	b.record(float64(b.liveMemory(c.Servers))/1e6, "%s: a node's live heap and stacks, MB", name)
-	b.record(float64(b.peakMemory(c.processes))/1e6, "%s: the highest resident memory of a node, MB", name)
-	shop.verifyStock(buyers.total)
+// compareCounts alternates between the chains, because the machine's speed varies by more than the difference between them.
+func compareCounts(small, large *chainRun, title string, count func(shop *chain, store int)) {
+	var ratios samples
+	for i := range rounds * countsPerRound {
+		smallSeconds := small.measure(title, func() { count(small.chain, i%len(small.shelves)) })
+		largeSeconds := large.measure(title, func() { count(large.chain, i%len(large.shelves)) })
+		ratios = append(ratios, largeSeconds/smallSeconds)
+		large.record(largeSeconds/smallSeconds, "%s ÷ %s: %s", large.name, small.name, title)
+	}
+	large.Logf("%s ÷ %s: %s: %s", large.name, small.name, title, ratios)
+}
+
+func (b *benchmark) startChain(binary build, stores int) *chainRun {
+	c := b.startCluster(binary, 1)
+	c.awaitStableLeaders()
+	return &chainRun{
+		chain:   newChain(c, binary.program, stores),
+		name:    fmt.Sprintf("%s%d stores", binary.label, stores),
+		buyers:  newChainBuyers(c),
+		results: make(map[string]*chainResult),
+	}
+}
+
+func (r *chainRun) stop() {
+	r.buyers.client.Close()
+	r.kill()
+}
+
+func (r *chainRun) importFirstFile() {
+	path := r.writeCatalogFile()
+	r.measure("First import", func() { r.importCatalog(path) })
+	r.buyers.skus = r.stockedSKUs()
+	r.flushSalesHistory() // The history of the import would otherwise be written during the first counts.
+}
+
+func (r *chainRun) measureAllStores(title string, work func(store int)) {
+	r.measure(title, func() {
+		for store := range r.shelves {
+			work(store)
+		}
+	})
+}
+
+// measure adds one repetition of some work to the results, and returns its duration.
+func (r *chainRun) measure(title string, work func()) (seconds float64) {
+	if r.results[title] == nil {
+		r.titles = append(r.titles, title)
+		r.results[title] = new(chainResult)
+	}
+	result := r.results[title]
+	result.checkouts.add(r.buyers.buyDuring(func() {
+		began, usedBefore := time.Now(), r.cpuTime(r.processes...)
+		work()
+		seconds = time.Since(began).Seconds()
+		result.seconds = append(result.seconds, seconds)
+		result.cpuSeconds = append(result.cpuSeconds, (r.cpuTime(r.processes...) - usedBefore).Seconds())
+	}))
+	r.Logf("%s, %s: %.2f s", r.name, title, seconds)
+	return seconds
+}
+
+func (r *chainRun) rows() (rows []string) {
+	for _, title := range r.titles {
+		result := r.results[title]
+		rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s | %s |", r.name, title, result.seconds, result.cpuSeconds, result.checkouts))
+	}
 	return rows
 }
 
