@@ -15,6 +15,8 @@ function describeValue(/** @type {string} */ name, /** @type {string} */ encoded
   const value = encoded ? JSON.parse(encoded) : null;
   if (value === null || value === '') return field?.kind === 'limit' ? 'No limit' : 'None';
   if (field) return formatPolicyValue(field, value);
+  if (typeof value === 'boolean') return value ? 'Yes' : 'No';
+  if (name === 'components' && Array.isArray(value)) return value.map(({sku, quantity}) => `${quantity} × ${sku}`).join(', ');
   return typeof value === 'string' ? value : encoded;
 }
 
