@@ -26,26 +26,31 @@ func (b *browser) clearWaitlists(button string) {
 	b.waitFor(`!document.body.innerText.includes('the buyers lose their positions')`)
 }
 
-// checkImportWithOldWaitlists meets the objection to a new draw, and then the warning about a start without one.
+// checkImportWithOldWaitlists meets the objection to a new draw, and the warning about a start without one. Each file has both
+// kinds of row, and each button may clear only the waitlists of its own kind.
 func (b *browser) checkImportWithOldWaitlists() {
-	b.callAPI("POST", b.adminURL+"/v1/skus/import", "sku,on_hand\nclog-1,0\nclog-2,0\nclog-3,0\n", nil)
-	b.joinWaitlists("clog-1", "clog-2", "clog-3")
+	b.callAPI("POST", b.adminURL+"/v1/skus/import", "sku,on_hand\nclog-1,0\nclog-2,0\nclog-3,0\nclog-4,0\n", nil)
+	b.joinWaitlists("clog-1", "clog-2", "clog-3", "clog-4")
 	b.visit("/#/skus?search=clog", skuListReady)
-	b.uploadFile("draw.csv", "sku,sale_starts_at,draw_seconds\nclog-1,2099-01-05T20:00:00Z,60\nclog-2,2099-01-05T20:00:00Z,60\n")
+	const draws = "sku,sale_starts_at,draw_seconds\nclog-1,2099-01-05T20:00:00Z,60\nclog-2,2099-01-05T20:00:00Z,60\n"
+	b.uploadFile("first.csv", draws+"clog-3,2099-01-05T20:00:00Z,\n")
+	b.setImportOption("policy", "on")
+	b.clickButton("Import 1 SKU")
+	b.clearWaitlists("Clear waitlist")
+	b.waitForTexts(".result h2", "1 SKU updated, 2 rejected")
+	b.expectSKU("clog-3", `!sku.waiting && sku.sale_starts_at.startsWith('2099')`)
+	b.expectSKU("clog-2", `sku.waiting === 1`)
+
+	b.uploadFile("second.csv", draws+"clog-4,2099-01-05T20:00:00Z,\n")
 	b.setImportOption("policy", "on")
 	b.waitForText("Clear the waitlist first.")
 	b.checkViewModes("import-old-waitlist")
 	b.clearWaitlists("Clear waitlists")
-	b.applyPreview("Import 2 SKUs", "2 SKUs updated")
+	b.waitForMessage("Canceled 2 entries on the waitlists of 2 SKUs.")
+	b.clickButton("Import 3 SKUs")
+	b.applyPreview("Serve the waitlist first", "3 SKUs updated")
 	b.expectSKU("clog-2", `!sku.waiting`)
-	b.expectSKU("clog-3", `sku.waiting === 1`)
-
-	b.uploadFile("start.csv", "sku,sale_starts_at\nclog-3,2099-01-05T20:00:00Z\n")
-	b.setImportOption("policy", "on")
-	b.clickButton("Import 1 SKU")
-	b.clearWaitlists("Clear waitlist")
-	b.waitForTexts(".result h2", "1 SKU updated")
-	b.expectSKU("clog-3", `!sku.waiting && sku.sale_starts_at.startsWith('2099')`)
+	b.expectSKU("clog-4", `sku.waiting === 1`)
 }
 
 // checkUndoWithOldWaitlist restores a start that was removed.

@@ -5,11 +5,12 @@ import {OLD_WAITLIST, awaitChoice, confirmCheck, openingNotice} from './opening.
 import {pagedTable} from './paged-table.js';
 import {ask, count, units} from './ui.js';
 
+/** @typedef {import('./import-rows.js').Result} Result */
 /** @typedef {import('./restock-review.js').SideEffects & {shared_groups?: string[]}} SideEffects */
 
 /**
  * confirmNewSKUs must precede a delivery that creates SKUs. It throws an AbortError unless the user wants them.
- * @param {AsyncIterable<import('./import-rows.js').Result>} results
+ * @param {AsyncIterable<Result>} results
  */
 export async function confirmNewSKUs(results) {
   /** @type {string[][]} */
@@ -32,16 +33,22 @@ export async function confirmNewSKUs(results) {
 }
 
 /**
- * listOldWaitlists returns the SKUs whose waitlists would be served ahead of their new start.
- * @param {AsyncIterable<import('./import-rows.js').Result>} results
+ * @param {AsyncIterable<Result>} results
+ * @param {(result: Result) => boolean} matches
  */
-export async function listOldWaitlists(results) {
+async function listSKUs(results, matches) {
   const skus = [];
-  for await (const {sku = '', old_waitlist_entries: entries, problem} of results) {
-    if (entries || problem?.objections?.some(({code}) => code === OLD_WAITLIST)) skus.push(sku);
+  for await (const result of results) {
+    if (matches(result)) skus.push(result.sku ?? '');
   }
   return skus;
 }
+
+// listOldWaitlists returns the SKUs that the import would give a new start, at which their waitlists are served first.
+export const listOldWaitlists = (/** @type {AsyncIterable<Result>} */ results) => listSKUs(results, (result) => Boolean(result.old_waitlist_entries));
+
+// listRejectedForWaitlists returns the SKUs whose rows the import would reject because of their waitlists.
+export const listRejectedForWaitlists = (/** @type {AsyncIterable<Result>} */ results) => listSKUs(results, ({problem}) => problem?.code === OLD_WAITLIST);
 
 /**
  * confirmImport must precede an import. It throws an AbortError if the user cancels.

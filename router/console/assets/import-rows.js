@@ -8,6 +8,7 @@ import {writeWorkbook} from './workbook.js';
 
 /**
  * @typedef {object} Problem
+ * @property {string} code
  * @property {string} detail
  * @property {{code: string, detail: string, conflicts?: import('./import-conflicts.js').FieldConflict[]}[]} [objections]
  */

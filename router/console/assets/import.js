@@ -7,7 +7,7 @@ import {countDifferenceNotice, countShipments, isShippingUnknown, shipmentTables
 import {countCoverage, emptiesCatalog, isEmptyCount} from './import-coverage.js';
 import {exportEdits, mappingsWithoutBaseline} from './import-edits.js';
 import {asksForCountColumn} from './import-questions.js';
-import {confirmImport, confirmNewSKUs, listOldWaitlists} from './import-review.js';
+import {confirmImport, confirmNewSKUs, listOldWaitlists, listRejectedForWaitlists} from './import-review.js';
 import {describeRules, showAllRows} from './import-rows.js';
 import {offersExistingSKU, similarSKUs} from './import-similar.js';
 import {movementTimeQuestion} from './movement-time.js';
@@ -145,7 +145,8 @@ export function importer(/** @type {() => void} */ done) {
   // otherAnswer returns the control that makes the override of an objection unnecessary, if there is one.
   const otherAnswer = (/** @type {{code: string, count: number}} */ reason) => {
     if (reason.code !== OLD_WAITLIST) return undefined;
-    const button = clearWaitlistsButton(reason.count, () => withPreviewedRows(listOldWaitlists), () => {
+    const listSKUs = async () => listRejectedForWaitlists(await previewRowsWithout(OLD_WAITLIST));
+    const button = clearWaitlistsButton(reason.count, listSKUs, () => {
       objections.show([]);
       look();
     });
@@ -185,6 +186,7 @@ export function importer(/** @type {() => void} */ done) {
     return answer.json().catch((error) => { throw Object.assign(error, {importID: answer.headers.get('Import-Id')}); });
   };
   const previewRows = async (more) => lines(await post({dry_run: 1, ...more}, 'application/x-ndjson'));
+  const previewRowsWithout = (/** @type {string} */ override) => previewRows({allow: overrides().filter((code) => code !== override).join(',')});
 
   // withPreviewedRows passes the result of each row of the current preview to a function. If the SKUs have changed since
   // that preview, it previews again and throws.
@@ -204,8 +206,7 @@ export function importer(/** @type {() => void} */ done) {
     const s = await send({dry_run: 1});
     const hasConflicts = overrides().includes(CONFLICT) || s.reasons.some(({code}) => code === CONFLICT);
     if (!hasConflicts || turn !== latest) return s;
-    const allow = overrides().filter((code) => code !== CONFLICT).join(',');
-    return {...s, conflicts: await findConflicts(await previewRows({allow}))};
+    return {...s, conflicts: await findConflicts(await previewRowsWithout(CONFLICT))};
   };
   const look = async () => {
     const turn = ++latest;
