@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"syscall"
@@ -80,6 +79,12 @@ func causeOfResponse(status int, body []byte) Cause {
 	return Cause{Status: status, Code: problem.Code}
 }
 
+// timeoutError is an error that can tell whether it is a timeout. That of fasthttp is no net.Error.
+type timeoutError interface {
+	error
+	Timeout() bool
+}
+
 // causeOfError returns the cause of an error of the Go client or of the network.
 func causeOfError(err error) Cause {
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Problem != nil {
@@ -88,7 +93,7 @@ func causeOfError(err error) Cause {
 		}
 		return Cause{Status: e.Problem.Status, Code: e.Problem.Code}
 	}
-	timeout, isTimeout := errors.AsType[net.Error](err)
+	timeout, isTimeout := errors.AsType[timeoutError](err)
 	switch {
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.EADDRNOTAVAIL):
 		return causeGeneratorSockets

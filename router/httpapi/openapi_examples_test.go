@@ -111,7 +111,7 @@ func TestManualIsServed(t *testing.T) {
 	for page, want := range map[string]string{
 		"reference/README":       `<h1 id="api-reference">`,
 		"reference/reservations": `<h2 id="post-v1reservationsidconfirm">POST /v1/reservations/{id}/confirm</h2>`,
-		"guides/operate":         `id="restore-a-backup"`,
+		"guides/operate":         `id="rolling-restart"`,
 	} {
 		if a := h.do("GET", "/console/"+page+".html", "").wantStatus(http.StatusOK); !strings.Contains(string(a.body), want) {
 			t.Errorf("the page %s does not contain %s", page, strconv.Quote(want))
