@@ -79,7 +79,7 @@ func causeOfResponse(status int, body []byte) Cause {
 	return Cause{Status: status, Code: problem.Code}
 }
 
-// timeoutError is an error that can tell whether it is a timeout. That of fasthttp is no net.Error.
+// timeoutError is an error that reports whether it is a timeout. fasthttp's timeout does not implement net.Error.
 type timeoutError interface {
 	error
 	Timeout() bool

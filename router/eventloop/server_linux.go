@@ -142,7 +142,7 @@ func (s *loopServer) startLoops() error {
 	return nil
 }
 
-// temporaryError is an error that can tell whether a retry may succeed.
+// temporaryError is an error that reports whether a retry may succeed.
 type temporaryError interface {
 	error
 	Temporary() bool
