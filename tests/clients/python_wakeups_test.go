@@ -8,10 +8,10 @@ import (
 // pythonWakeupsPrelude stops the timers and the periodic check of waiting threads, which would hide a lost wake-up. The
 // function start_waiting returns a thread that sleeps until its attempt has finished.
 const pythonWakeupsPrelude = `
-import faulthandler, math, threading, stockade
+import asyncio, faulthandler, math, threading, stockade
 from stockade import wakeups
 from stockade.attempt import Attempt
-from stockade.lane import Capacity, Lane
+from stockade.lane import MIN_CROWD_BATCH, Capacity, Lane
 from stockade.protocol import Request, Route
 from stockade.wakeups import MIN_PACE, Sleeper
 faulthandler.dump_traceback_later(60, exit=True)
@@ -31,6 +31,11 @@ Sleeper.sleep = signal_and_sleep
 
 def new_attempt():
     return Attempt(Request(Route("POST", "/", "action"), "/", {}, None, 0), None, math.inf, 0, False)
+
+def new_task_attempt():
+    attempt = new_attempt()
+    attempt.future = asyncio.get_running_loop().create_future()
+    return attempt
 
 def start_waiting(attempt, name="caller"):
     thread = threading.Thread(target=attempt.wait, name=name, daemon=True)
@@ -78,11 +83,9 @@ Attempt.finish_all([attempt])
 thread.join()`,
 
 	"a task does not wait for the chain": `
-import asyncio
 async def main():
     stall_chain(3)
-    attempt = new_attempt()
-    attempt.future = asyncio.get_running_loop().create_future()
+    attempt = new_task_attempt()
     Attempt.finish_all([attempt])
     await attempt.future
 asyncio.run(main())`,
@@ -106,6 +109,60 @@ stall_chain(3)
 attempt = new_attempt()
 Lane(Capacity(2, 1, 2), lambda attempts, on_connected: None, lambda: 256).enqueue(attempt)
 attempt.wait()`,
+
+	"the next calls of woken tasks join a partial batch": `
+sizes = []
+lane = Lane(Capacity(2, 1, 2), lambda attempts, on_connected: sizes.append(len(attempts)), lambda: 256)
+lane._latest_size = MIN_CROWD_BATCH
+async def call_after(earlier):
+    await earlier.future
+    attempt = new_task_attempt()
+    lane.enqueue(attempt)
+    await attempt.future
+async def main():
+    earlier = [new_task_attempt() for _ in range(2)]
+    tasks = [asyncio.create_task(call_after(attempt)) for attempt in earlier]
+    await asyncio.sleep(0)
+    Attempt.finish_all(earlier)
+    lane.enqueue(new_task_attempt())
+    asleep.acquire()  # The sender waits for the loop.
+    await asyncio.gather(*tasks)
+asyncio.run(main())
+assert sizes == [3], f"the batches have {sizes} calls, want one batch of 3"`,
+
+	"a lane with a waiting sender is not stalled at a thread limit": `
+stockade.lane.start_job = lambda job: False
+lane = Lane(Capacity(2, 1, 2), lambda attempts, on_connected: None, lambda: 256)
+lane._latest_size = MIN_CROWD_BATCH
+async def main():
+    attempt = new_task_attempt()
+    lane.enqueue(attempt)
+    assert lane.is_stalled(), "the lane is not stalled, although it has no sender"
+    threading.Thread(target=lane._run_sender, daemon=True).start()
+    asleep.acquire()  # The sender waits for the loop.
+    assert not lane.is_stalled(), "the lane is stalled, so the calls of the woken tasks would fail"
+    await attempt.future
+asyncio.run(main())`,
+
+	"a sender does not wait for the loop of a lone task": `
+async def main():
+    attempt = new_task_attempt()
+    Lane(Capacity(2, 1, 2), lambda attempts, on_connected: None, lambda: 256).enqueue(attempt)
+    attempt.wait()  # This blocks the loop.
+asyncio.run(main())`,
+
+	"a sender does not wait for a blocked or closed loop": `
+blocked, closed = asyncio.new_event_loop(), asyncio.new_event_loop()
+closed.close()
+for loop, wait in (closed, 3600), (blocked, 0.001):
+    wakeups.MAX_DRAIN_WAIT = wait
+    lane = Lane(Capacity(2, 1, 2), lambda attempts, on_connected: None, lambda: 256)
+    lane._latest_size = MIN_CROWD_BATCH
+    attempt = new_attempt()
+    attempt.future = loop.create_future()
+    lane.enqueue(attempt)
+    attempt.wait()
+blocked.close()`,
 }
 
 // TestPythonWakesEveryCaller fails with the stacks of all threads if one of them is not woken.

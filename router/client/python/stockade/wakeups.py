@@ -1,21 +1,24 @@
-"""Wakes waiting threads one after the other. router/client/DESIGN.md has the rules."""
+"""Wakes waiting threads one after the other, and lets a sender wait for woken callers. router/client/DESIGN.md has the rules."""
 
 from __future__ import annotations
 
 import threading
 from collections import deque
-from typing import Sequence
+from typing import TYPE_CHECKING, Sequence
 
 from .process import PerProcess
 from .timers import timers
 
+if TYPE_CHECKING:
+    import asyncio
+
 PACE_INTERVAL = 0.01  # The time between the checks of the chain's pace, in seconds.
 MIN_PACE = 16  # Each check ensures that this many threads have been woken since the previous check.
-MAX_DRAIN_WAIT = 0.02  # A sender waits at most this many seconds for the threads in the chain.
+MAX_DRAIN_WAIT = 0.02  # A sender waits at most this many seconds for the callers that are being woken.
 
 
 class Sleeper:
-    """One wait of a thread. The thread must end it with WakeChain.leave, even after a timeout or an exception."""
+    """One wait of a thread. In a chain, the thread must end it with WakeChain.leave, even after a timeout or an exception."""
 
     __slots__ = ("has_left", "_wakeup")
 
@@ -94,3 +97,14 @@ class WakeChain:
 
 
 wake_chain = PerProcess(WakeChain)
+
+
+def wait_for_woken_tasks(loop: asyncio.AbstractEventLoop) -> None:
+    """Waits briefly until an event loop has run its ready tasks, and those whose futures it is about to resolve."""
+    sleeper = Sleeper()
+    try:
+        # The loop resolves futures in one iteration, and runs their tasks in the next.
+        loop.call_soon_threadsafe(loop.call_soon, sleeper.wake)
+    except RuntimeError:  # The loop is closed.
+        return
+    sleeper.sleep(MAX_DRAIN_WAIT)
