@@ -46,8 +46,6 @@ func (c *dropCluster) start(ctx context.Context, binary build, setup dropSetup) 
 		c.routers = 1
 	}
 	c.must(c.startNodes(ctx, c.program, 3))
-	c.createGroups(c.processes)
-	c.setQuota(overloadQuota, cpuPeriod)
 
 	// Later commands get only the CA certificate, because the nodes would accept a client certificate instead of a token.
 	token, err := c.command(ctx, "token", "create", "bench", "--role", "admin", "--certs", certs.nodeDir(0))
@@ -60,6 +58,10 @@ func (c *dropCluster) start(ctx context.Context, binary build, setup dropSetup) 
 	nodes := &system{Servers: c.Servers}
 	c.must(c.await(ctx, nodes.findLeader))
 	c.victim = chooseVictim(setup, nodes.leader)
+
+	// The limit comes last, because nodes that are short of CPU time postpone the balancing of their leaders.
+	c.createGroups(c.processes)
+	c.setQuota(overloadQuota, cpuPeriod)
 	if setup == behindRouter {
 		c.target = c.routerAddrs[0]
 	}
