@@ -1,4 +1,7 @@
-"""Wakes waiting threads one after the other, and lets a sender wait for woken callers. router/client/DESIGN.md has the rules."""
+"""Wakes waiting threads one after the other, and lets a sender wait for woken callers.
+
+router/client/DESIGN.md has the rules.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ MAX_DRAIN_WAIT = 0.02  # A sender waits at most this many seconds for the caller
 
 
 class Sleeper:
-    """One wait of a thread. In a chain, the thread must end it with WakeChain.leave, even after a timeout or an exception."""
+    """One wait of a thread. In a chain, it must end with WakeChain.leave, even after a timeout or an exception."""
 
     __slots__ = ("has_left", "_wakeup")
 
