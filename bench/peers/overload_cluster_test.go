@@ -59,7 +59,7 @@ func (c *dropCluster) start(ctx context.Context, binary build, setup dropSetup) 
 	c.must(c.await(ctx, nodes.findLeader))
 	c.victim = chooseVictim(setup, nodes.leader)
 
-	// The limit comes last, because nodes that are short of CPU time postpone the balancing of their leaders.
+	// The leaders must be stable first, because nodes that are short of CPU time postpone their balancing.
 	c.createGroups(c.processes)
 	c.setQuota(overloadQuota, cpuPeriod)
 	if setup == behindRouter {

@@ -113,7 +113,7 @@ attempt.wait()`,
 	"the next calls of woken tasks join a partial batch": `
 sizes = []
 lane = Lane(Capacity(2, 1, 2), lambda attempts, on_connected: sizes.append(len(attempts)), lambda: 256)
-lane._latest_size = MIN_CROWD_BATCH
+lane._latest_batch_size = MIN_CROWD_BATCH
 async def call_after(earlier):
     await earlier.future
     attempt = new_task_attempt()
@@ -133,7 +133,7 @@ assert sizes == [3], f"the batches have {sizes} calls, want one batch of 3"`,
 	"a lane with a waiting sender is not stalled at a thread limit": `
 stockade.lane.start_job = lambda job: False
 lane = Lane(Capacity(2, 1, 2), lambda attempts, on_connected: None, lambda: 256)
-lane._latest_size = MIN_CROWD_BATCH
+lane._latest_batch_size = MIN_CROWD_BATCH
 async def main():
     attempt = new_task_attempt()
     lane.enqueue(attempt)
@@ -157,7 +157,7 @@ closed.close()
 for loop, wait in (closed, 3600), (blocked, 0.001):
     wakeups.MAX_DRAIN_WAIT = wait
     lane = Lane(Capacity(2, 1, 2), lambda attempts, on_connected: None, lambda: 256)
-    lane._latest_size = MIN_CROWD_BATCH
+    lane._latest_batch_size = MIN_CROWD_BATCH
     attempt = new_attempt()
     attempt.future = loop.create_future()
     lane.enqueue(attempt)
