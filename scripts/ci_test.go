@@ -34,6 +34,7 @@ func newRepositoryWithCI(t *testing.T) repository {
 	r := newRepository(t, ".ci/run", "scripts/forgotten-tests.awk")
 	r.write("tools/make", standInMake)
 	r.write("tools/go", "#!/bin/sh\n")
+	r.write("tools/chrt", "#!/bin/sh\nshift 2\nexec \"$@\"\n") // The real one would wait until the other tests leave the CPU idle.
 	return r
 }
 
