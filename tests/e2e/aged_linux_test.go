@@ -25,10 +25,12 @@ func TestAged(t *testing.T) {
 	runAgedSteps(t, agedConfigFromEnv(t, orders, 300))
 }
 
-// TestAgedSmall is TestAged for a busy machine. The shop is just large enough to make up most of a node's heap, so
+// TestAgedSmall is TestAged for a small machine. The shop is just large enough to make up most of a node's heap, so
 // that a second copy stands out.
+//
+// This test runs alone. It waits for leadership to return to a restarted node, and a node that other processes starve
+// postpones that transfer for as long as the sale lasts.
 func TestAgedSmall(t *testing.T) {
-	t.Parallel()
 	cfg := agedConfigFromEnv(t, 250_000, 100)
 	cfg.shortLog = true
 	cfg.maxInstallHeapRatio = 1.5 // The garbage of a slow collection counts as live, which matters in a small heap.

@@ -219,7 +219,7 @@ func (c *openAPIChecker) checkCoverage() {
 		"POST /v1/cluster/nodes/{node}/undrain": 409,
 		"DELETE /v1/cluster/nodes/{node}":       202,
 		"GET /v1/cluster/nodes/{node}/removal":  200,
-		"POST /v1/cluster/upgrade":              409, // This needs another version: see upgrade_test.go.
+		"POST /v1/cluster/upgrade":              409, // This needs another version: see TestUpgradeFromRelease.
 		"PUT /v1/cluster/upgrade/deadline":      200, // See TestPostponeUpgrade.
 		"POST /v1/cluster/advance-time":         409, // See TestAdvanceTimeNeedsAgreeingClocks.
 		"POST /v1/reservations/{id}/exchange":   410,

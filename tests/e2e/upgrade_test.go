@@ -28,22 +28,25 @@ import (
 	"stockade/tests/harness/proctest"
 )
 
-// TestUpgradeFromReleaseRoutersFirst upgrades a cluster of the previous release with a rolling restart, rolls it back, and
-// upgrades it again, as docs/operations/upgrades.md describes. Meanwhile, the cluster sells through the four client
-// libraries of that release. The checks after each step are described at [upgradeRun.check].
+// TestUpgradeFromRelease upgrades a cluster of the previous release with a rolling restart, rolls it back, and upgrades
+// it again, as docs/operations/upgrades.md describes. Meanwhile, the cluster sells through the four client libraries of
+// that release. The checks after each step are described at [upgradeRun.check].
 //
-// The two orders are separate tests, because parallel subtests start last, and the package would end with only these
-// long runs.
-func TestUpgradeFromReleaseRoutersFirst(t *testing.T) {
+// The two runs are subtests, which start after most other tests. Together they keep half of a small machine busy for ten
+// minutes, and an earlier start would overload it.
+func TestUpgradeFromRelease(t *testing.T) {
 	t.Parallel()
-	u := startUpgradeRun(t, grownLayout)
-	u.upgradeTwice(u.routers, u.replicaHosts(0), u.replicaHosts(1), u.replicaHosts(2))
-}
-
-func TestUpgradeFromReleaseRoutersLast(t *testing.T) {
-	t.Parallel()
-	u := startUpgradeRun(t, layout{activeShards: 3, routerCount: 2})
-	u.upgradeTwice(u.replicaHosts(0), u.replicaHosts(1), u.replicaHosts(2), u.routers)
+	libraries := librariesOf(t, newestRelease)
+	t.Run("routers first", func(t *testing.T) {
+		t.Parallel()
+		u := startUpgradeRun(t, grownLayout, libraries)
+		u.upgradeTwice(u.routers, u.replicaHosts(0), u.replicaHosts(1), u.replicaHosts(2))
+	})
+	t.Run("routers last", func(t *testing.T) {
+		t.Parallel()
+		u := startUpgradeRun(t, layout{activeShards: 3, routerCount: 2}, libraries)
+		u.upgradeTwice(u.replicaHosts(0), u.replicaHosts(1), u.replicaHosts(2), u.routers)
+	})
 }
 
 // upgradeTwice upgrades the groups of processes in the given order, and rolls them back. It then upgrades them again,
@@ -138,10 +141,9 @@ type upgradeRun struct {
 }
 
 // startUpgradeRun starts a cluster of the previous release, and its clients.
-func startUpgradeRun(t *testing.T, l layout) *upgradeRun {
+func startUpgradeRun(t *testing.T, l layout, libraries releasedLibraries) *upgradeRun {
 	t.Helper()
 	from := newestRelease
-	libraries := librariesOf(t, from)
 	u := &upgradeRun{testCluster: from.startCluster(t, l, "--snapshot-entries", "100"), t: t, from: from, format: from.format}
 	u.voters = u.waitForPlacement(t, u.activeShards)
 	u.shop = &replayShop{t: t, processes: u.processes()}
