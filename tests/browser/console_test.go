@@ -492,7 +492,7 @@ func (b *browser) checkTokenSignIn() {
 	b.clickButton("Create read-only link")
 	b.waitFor(`document.querySelector('main input')?.value.includes('token=')`)
 	link := eval[string](b, `(() => { sessionStorage.clear(); return document.querySelector('main input').value })()`)
-	b.visit(strings.TrimPrefix(link, b.adminURL), `document.querySelector('.tiles .number')?.textContent`)
+	b.visit(strings.TrimPrefix(link, b.consoleURL), `document.querySelector('.tiles .number')?.textContent`)
 	b.waitFor(`document.body.dataset.role === 'monitor'`)
 	eval[any](b, `location.hash = '#/sku/demo'`)
 	b.waitForText("which can open only wallboards")
@@ -570,6 +570,7 @@ func TestWriteReadmeScreenshots(t *testing.T) {
 // devCluster is a running "stockade dev" process, with the URLs of its ports.
 type devCluster struct {
 	adminURL, dataURL string
+	consoleURL        string // The browser reaches the admin port at this URL.
 	isDemo            bool
 }
 
@@ -602,8 +603,12 @@ func startDevCluster(t *testing.T, flags ...string) devCluster {
 	var addrs struct{ HTTP, Ops string }
 	for deadline := time.After(waitTimeout); ; {
 		if text, err := os.ReadFile(addresses); err == nil && json.Unmarshal(text, &addrs) == nil {
-			isDemo := slices.Contains(flags, "--demo")
-			return devCluster{adminURL: "http://" + addrs.Ops, dataURL: "http://" + addrs.HTTP, isDemo: isDemo}
+			d := devCluster{adminURL: "http://" + addrs.Ops, dataURL: "http://" + addrs.HTTP, isDemo: slices.Contains(flags, "--demo")}
+			d.consoleURL = d.adminURL
+			if !d.isDemo { // During the demo, the browser connects directly, so that the port's own server is tested too.
+				d.consoleURL = startAssetCache(t, d.adminURL)
+			}
+			return d
 		}
 		select {
 		case <-time.After(pollInterval):
@@ -763,7 +768,7 @@ func (b *browser) setViewMode(scheme string, width, height int64) {
 // visit loads a page from scratch, and waits until the JavaScript condition ready is true.
 func (b *browser) visit(path, ready string) {
 	b.t.Helper()
-	b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(b.adminURL+path))
+	b.do(chromedp.Navigate("about:blank"), chromedp.Navigate(b.consoleURL+path))
 	b.waitFor(ready)
 }
 

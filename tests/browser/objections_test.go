@@ -186,9 +186,9 @@ func (b *browser) checkDrawsEndedDuringStop() {
 	for _, sku := range []string{"oar-1", "oar-2"} {
 		b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, fmt.Sprintf(`{"on_hand":5,"sale_starts_at":%q,"draw_seconds":60}`, start.Format(time.RFC3339)), nil)
 	}
-	b.callAPI("POST", b.adminURL+"/v1/cluster/stop-sales", "", nil)
+	stopVersion := b.stopSales()
 	b.callAPI("POST", b.adminURL+"/v1/dev/advance-clock", fmt.Sprintf(`{"to":%q}`, start.Add(5*time.Minute).Format(time.RFC3339)), nil)
-	b.visit("/#/skus", `document.body.innerText.includes('All sales are stopped')`)
+	b.visitStoppedSKUs(stopVersion)
 	b.clickButton("Resume")
 	b.clickButton("Resume all sales")
 	b.waitForTexts("dialog[open] .sku-choice li", "oar-1", "oar-2")

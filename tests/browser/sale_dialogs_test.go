@@ -84,10 +84,25 @@ func (b *browser) checkResumeAfterFinishedDraw() {
 	}
 }
 
+// stopSales stops all sales, and returns the version of that stop.
+func (b *browser) stopSales() uint64 {
+	b.t.Helper()
+	var stop struct{ Version uint64 }
+	b.callAPI("POST", b.adminURL+"/v1/cluster/stop-sales", "", &stop)
+	return stop.Version
+}
+
+// visitStoppedSKUs opens the list of SKUs, and waits until it shows a stop of all sales. The cluster's status can be a
+// second old, so the page can first show the stop of an earlier step, which can no longer be resumed.
+func (b *browser) visitStoppedSKUs(stopVersion uint64) {
+	b.t.Helper()
+	b.visit("/#/skus", fmt.Sprintf(`import('./console/live.js').then(({live}) => live.salesStop.version === %d)`, stopVersion))
+	b.waitForText("All sales are stopped")
+}
+
 // checkResumeWithUncheckedDraws gets the response of a cluster that cannot search for interrupted draws.
 func (b *browser) checkResumeWithUncheckedDraws() {
-	b.callAPI("POST", b.adminURL+"/v1/cluster/stop-sales", "", nil)
-	b.visit("/#/skus", `document.body.innerText.includes('All sales are stopped')`)
+	b.visitStoppedSKUs(b.stopSales())
 	eval[any](b, `{
 		const send = fetch;
 		const hint = {options: [{name: 'allow', value: 'interrupted-draw'}]};
@@ -107,8 +122,7 @@ func (b *browser) checkResumeWithUncheckedDraws() {
 func (b *browser) checkPulledSizesAfterStop() {
 	skus := b.createProduct("hoodie", b.drawSince(time.Minute))
 	b.callAPI("POST", b.adminURL+"/v1/bulk", `{"skus":["hoodie-XL","hoodie-XXL"],"paused":true}`, nil)
-	b.callAPI("POST", b.adminURL+"/v1/cluster/stop-sales", "", nil)
-	b.visit("/#/skus", `document.body.innerText.includes('All sales are stopped')`)
+	b.visitStoppedSKUs(b.stopSales())
 	b.clickButton("Resume")
 	b.clickButton("Resume all sales")
 	b.waitForText("Sales resumed, but 3 SKUs are paused")
