@@ -87,9 +87,7 @@ func TestPartsAddUpToTheWholeRun(t *testing.T) {
 
 func TestFailedPartIsNamed(t *testing.T) {
 	r := newRepositoryWithCI(t)
-	for target, part := range map[string]string{
-		"lint-go": "lint-go", "test-race": "race", "test-containers": "packages", "sim": "sim", "systems": "platforms",
-	} {
+	for target, part := range map[string]string{"test-race": "race", "test-containers": "packages", "sim": "sim", "systems": "platforms"} {
 		r.runCI("FAIL="+target+" .ci/run").expect(false,
 			part+" +FAILED ", "interfaces +passed ", "state +passed ", "--- FAIL: TestBroken", `To repeat this part, run: \.ci/run `+part+"$")
 		r.runCI(".ci/run " + part).expect(true)
@@ -99,15 +97,9 @@ func TestFailedPartIsNamed(t *testing.T) {
 func TestFailedQuickTestsEndTheRun(t *testing.T) {
 	r := newRepositoryWithCI(t)
 	r.runCI(".ci/run").expect(true) // The results of this run must not count in the next one.
-	run := r.runCI("FAIL=test .ci/run sim quick e2e lint-go lint-clients")
+	run := r.runCI("FAIL=test .ci/run sim quick e2e lint")
 	run.expect(false, "quick +FAILED ", "e2e +not run ", `Then run the remaining parts: \.ci/run e2e sim$`)
-	run.expectTargets("lint-go", "lint-clients", "test")
-}
-
-func TestFailedLintOfClientsEndsTheRun(t *testing.T) {
-	run := newRepositoryWithCI(t).runCI("FAIL=lint-clients .ci/run")
-	run.expect(false, "lint-clients +FAILED ", "lint-go +passed ", "quick +not run ")
-	run.expectTargets("deps", "lint-go", "lint-clients")
+	run.expectTargets("lint", "test")
 }
 
 func TestTestInNoPartFailsTheRun(t *testing.T) {
@@ -118,6 +110,6 @@ func TestTestInNoPartFailsTheRun(t *testing.T) {
 
 func TestUnknownPartRunsNothing(t *testing.T) {
 	run := newRepositoryWithCI(t).runCI(".ci/run quick qick")
-	run.expect(false, `Unknown part "qick"\. Choose from: lint-go lint-clients quick `)
+	run.expect(false, `Unknown part "qick"\. Choose from: lint quick `)
 	run.expectTargets()
 }
