@@ -29,7 +29,8 @@ func startAssetCache(t *testing.T, adminURL string) string {
 
 			r.Out.URL.RawQuery = r.In.URL.RawQuery // By default, the proxy drops badly encoded parameters.
 		},
-		// The port could close an idle connection just when a request reuses it. The proxy adds no compression of its own.
+		// Connections are not reused, because the port could close an idle one just when a request arrives. Compression
+		// is off, so that the port sees only the browser's Accept-Encoding.
 		Transport:      &http.Transport{DisableKeepAlives: true, DisableCompression: true},
 		ModifyResponse: allowCachingOfAssets,
 		ErrorHandler: func(_ http.ResponseWriter, r *http.Request, err error) {
